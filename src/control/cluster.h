@@ -13,7 +13,8 @@
  *                      stale, transient and isInOtherZone (kubernetes/zones.c)
  *   authority          the cluster's CA with its private key (certificates.h)
  *   scramSecrets       ARNs (secrets.h)
- * configuration_layer.h, backups/backups.h and balancing/balancer.h add some; published.h, tiered_storage.h,
+ * configuration_layer.h, backups/backups.h, balancing/balancer.h, operations/revision.h and operations/lost_machine.h
+ * add some; published.h, tiered_storage.h, operations/update.h,
  * api/serverless.h, autoscaling/target.h, api/reassignments.c and api/aws/vpc_connections.c add a member each.
  */
 #ifndef CONTROL_CLUSTER_H
@@ -60,8 +61,18 @@ struct node_process {			/* as the launcher reports it */
 	bool is_unready;		/* the platform does not count it as available */
 	bool has_old_settings;		/* start() has adopted one that the platform had restarted as it was */
 	bool is_outdated;		/* the operator has changed the template from which it was made */
+	bool is_template_accepted;	/* the platform has checked the new one */
+	bool has_other_image;		/* than the one with which it last served */
+	bool is_unplaced;		/* it has a volume, and the platform finds no machine for it */
+	bool is_stranded;		/* it would find one, if the volume were not bound to another */
 	const char *stop_obstacle;	/* NULL, or why no stop can be planned now: a sentence after its name */
 	char exit[320];			/* "exited on signal 9"; after a failure, with the node's own reason */
+};
+
+struct node_start {			/* set by operations/trial.c for each call of the launcher's start() */
+	bool takes_change;		/* false: a launcher that has kept how the node last ran starts it like that */
+	bool tries_image;		/* it gets the operator's newest one */
+	const json_t *revision;		/* operations/revision.h; NULL for a launcher that has none */
 };
 
 struct node {
@@ -72,6 +83,7 @@ struct node {
 	int id;
 	char name[32];			/* "broker-2", "quorum-1" */
 	void *launcher_data;
+	struct node_start start;
 
 	/* Observed by monitor.c. */
 	struct node_process process;
@@ -98,6 +110,8 @@ struct node {
 	struct node_health *health;	/* kept by health.c; may be NULL */
 	struct node_usage *usage;	/* kept by autoscaling/usage.c; may be NULL */
 	uint64_t renewal_retry_ms;	/* kept by certificates.c */
+	uint64_t stranded_ms;		/* kept by operations/lost_machine.c */
+	uint64_t down_ms;		/* kept by operations/status.c: since when it has not run, or 0 */
 
 	/* Kept by operations/heal.c. */
 	int failures;			/* healings without a stable period between them */

@@ -15,6 +15,8 @@ static bool is_upgraded(const struct node *node, const struct meta *meta)
 {
 	const struct meta_broker *broker = meta_broker(meta, node->id);
 
+	if (node_get_untried_image(node))	/* its next restart would give it the earlier one */
+		return false;
 	if (node->kind == NODE_QUORUM)
 		return node->serving && node->level >= META_LEVEL_NEWEST;
 	return node->serving && broker && broker->registered && meta_broker_level(broker) >= META_LEVEL_NEWEST;

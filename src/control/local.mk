@@ -44,6 +44,9 @@ src_control_libcontrol_a_SOURCES += %D%/autoscaling/plan.c %D%/autoscaling/plan.
 	%D%/autoscaling/target.h %D%/autoscaling/usage.c %D%/autoscaling/usage.h %D%/operations/growth.c \
 	%D%/operations/growth.h %D%/api/auto_scaling_routes.h %D%/api/services/auto_scaling.c
 EXTRA_DIST += proto/control/scaling.def
+src_control_libcontrol_a_SOURCES += %D%/operations/trial.c %D%/operations/trial.h %D%/operations/revision.c \
+	%D%/operations/revision.h %D%/operations/lost_machine.c %D%/operations/lost_machine.h
+src_control_libcontrol_a_SOURCES += %D%/store/copies.c %D%/store/copies.h %D%/store/lost_state.c %D%/store/lost_state.h
 src_control_libcontrol_a_SOURCES += %D%/health.c %D%/health.h
 src_control_libcontrol_a_SOURCES += %D%/balancing/balancer.c %D%/balancing/balancer.h %D%/balancing/surveyor.c \
 	%D%/balancing/surveyor.h %D%/api/services/rebalancing.c %D%/balancing/history.c %D%/balancing/history.h \

@@ -29,6 +29,8 @@
 #include "control/monitor.h"
 #include "control/operations/reconciler.h"
 #include "control/options.h"
+#include "control/store/copies.h"
+#include "control/store/lost_state.h"
 #include "control/store/records.h"
 #include "control/store/store_server.h"
 #include "control/tiered_storage.h"
@@ -73,6 +75,7 @@ struct daemon {
 	const char *root_key;		/* NULL until the state is loaded */
 	uint64_t startup_revision;	/* of the store; the API opens when the key is durable */
 	bool serving;
+	struct lost_state lost_state;
 	json_t *published_rotation;	/* of the installation's CA, as ca.pem has it */
 	char directory[PATH_MAX], broker_program[PATH_MAX], quorum_program[PATH_MAX];
 	json_t *channel_defaults;	/* may be NULL */
@@ -169,6 +172,7 @@ static void start_serving(struct daemon *d)
 		fail_startup(d, "cannot write pid-file", d->options.pid_file, strerror(errno));
 	} else {
 		warn_of_exposure(d);
+		copies_start(&d->control, d->options.backup_key_file, d->root_key);
 		log_os("control", LOG_OS_INFO, "serving the MSK API", endpoint, NULL);
 		proc_notify("READY=1");
 	}
@@ -240,11 +244,33 @@ static bool check_tiered_storage(struct daemon *d)
 	return true;
 }
 
+/* A replica stays up: the restore runs in its pod, and ends it. */
+static bool check_state_is_not_lost(struct daemon *d)
+{
+	const struct options *o = &d->options;
+	const char *namespace = o->store ? kubernetes_launcher_namespace(d->control.launcher) : NULL;
+	struct lost_state *lost = &d->lost_state;
+
+	if (strcmp(o->start_afresh, "true") == 0 ||
+	    !lost_state_detect(&d->control, namespace, o->store ? o->kubernetes.installation : NULL, lost))
+		return true;
+	if (!o->store) {
+		fail_startup(d, LOST_STATE_MESSAGE, lost->evidence, lost->advice);
+		return false;
+	}
+	log_os("control", LOG_OS_ERROR, LOST_STATE_MESSAGE, lost->evidence, lost->advice);
+	if (d->forwarder)
+		forwarder_close(d->forwarder);
+	if (ensure_listening(d) && http_server_start(d->loop, d->listen_fd, d->tls, lost_state_respond, lost) != OK)
+		fail_startup(d, "cannot serve the API", o->listen, NULL);
+	return false;
+}
+
 static void on_loaded(void *ctx, int err, const char *path)
 {
 	struct daemon *d = ctx;
 
-	if (err == OK && (!check_launcher(d) || !check_tiered_storage(d)))
+	if (err == OK && (!check_launcher(d) || !check_tiered_storage(d) || !check_state_is_not_lost(d)))
 		return;
 	if (err == OK) {
 		d->root_key = keys_ensure_root(&d->control, &d->chosen_key);
@@ -533,6 +559,7 @@ static struct launcher *open_launcher(struct daemon *d, char *why)
 		.tiered_account = o->kubernetes.tiered_account,
 		.channel_secret = o->kubernetes.channel_secret, .channel_account = o->kubernetes.channel_account,
 		.public_service = o->kubernetes.public_service, .public_host = o->kubernetes.public_host,
+		.has_chart_store = o->store != NULL,
 		.user_id = (int)strtol(o->kubernetes.user, NULL, 10),
 		.expands_offline = strcmp(o->kubernetes.volume_expansion, "offline") == 0,
 		.keeps_unconfirmed_pods = strcmp(o->kubernetes.force_delete, "false") == 0,
@@ -600,6 +627,8 @@ static int run_daemon(struct daemon *d, char *why)
 				     .is_strict = strcmp(d->options.strict, "true") == 0,
 				     .certificate_lifetime_s = strtol(d->options.certificate_lifetime_s, NULL, 10) };
 	control->brokers_max = (int)strtol(d->options.max_brokers, NULL, 10);
+	control->trial_timeout_ms = 1000 * strtoull(d->options.change_timeout_s, NULL, 10);
+	control->lost_machine_ms = 1000 * strtoull(d->options.replace_machine_after_s, NULL, 10);
 	control->balancing_lasting_ms = 1000 * strtoull(d->options.rebalance_after_s, NULL, 10);
 	control->balancing_day_ms = 1000 * strtoull(d->options.rebalance_day_s, NULL, 10);
 	if (d->options.port_range)
@@ -639,6 +668,18 @@ static int stop_clusters(struct daemon *d, char *why)
 	return EXIT_SUCCESS;
 }
 
+static bool restore_state(struct daemon *d, char *why)
+{
+	const struct options *o = &d->options;
+	const struct copy_request request = { o->restore_from_bucket, o->backup_key_file, d->chosen_key.secret };
+	json_t *backup = o->restore ? backup_load(o->restore, why) :
+				      copies_fetch(d->loop, d->tiered_storage, &request, why);
+	bool succeeded = backup && backup_restore(d->loop, &d->store_address, backup, why);
+
+	json_decref(backup);
+	return succeeded;
+}
+
 /* A backup uses the store of a daemon that runs. Otherwise the private store is started for the purpose. */
 static int back_up_or_restore(struct daemon *d, char *why)
 {
@@ -655,8 +696,7 @@ static int back_up_or_restore(struct daemon *d, char *why)
 		return -1;
 	if (!store_runs && !start_store_server(d, why))
 		return -1;
-	bool succeeded = o->backup ? backup_create(d->loop, &d->store_address, o->backup, why) :
-				     backup_restore(d->loop, &d->store_address, o->restore, why);
+	bool succeeded = o->backup ? backup_create(d->loop, &d->store_address, o->backup, why) : restore_state(d, why);
 
 	if (d->store_server)
 		store_server_stop(d->store_server);
@@ -688,12 +728,13 @@ static int run_command(struct daemon *d)
 {
 	const struct options *o = &d->options;
 	char why[CONTROL_WHY_BYTES] = "";
-	int status = o->stop_clusters ? stop_clusters(d, why) :
-		     o->backup || o->restore ? back_up_or_restore(d, why) : run_daemon(d, why);
+	int status = o->stop_clusters	   ? stop_clusters(d, why) :
+		     options_copy_state(o) ? back_up_or_restore(d, why) :
+					     run_daemon(d, why);
 
 	if (status >= 0)
 		return status;
-	if (o->backup || o->restore)
+	if (options_copy_state(o))
 		fprintf(stderr, "moldau-control: cannot %s: %s\n", o->backup ? "back up" : "restore", why);
 	else
 		log_os("control", LOG_OS_ERROR, o->stop_clusters ? "cannot stop the clusters" : "cannot start", why,

@@ -322,7 +322,8 @@ int monitor_start_node(struct node *node, char *why)
 	if (err != OK)
 		return err;
 	node->is_exit_counted = false;
-	if (launcher->calls->volume_state(launcher, node) != VOLUME_TERMINATING && !node->process.has_old_settings)
+	if (node->start.takes_change && !node->process.has_old_settings &&
+	    launcher->calls->volume_state(launcher, node) != VOLUME_TERMINATING)
 		node_mark_stale(node, false);
 	if (node->kind == NODE_BROKER) {
 		const struct meta *meta = meta_cache_get(monitor->cache);

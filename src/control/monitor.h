@@ -22,6 +22,7 @@ void monitor_update(struct cluster *cluster);
 void monitor_add_node(struct node *node);
 void monitor_remove_node(struct node *node);
 
+/* node->start must be set; operations call trial_start_node(). */
 int monitor_start_node(struct node *node, char *why) MUST_CHECK;
 /* True once for each process that has failed. The launcher reports the same exit until a start succeeds. */
 bool monitor_take_failed_exit(struct node *node);

@@ -48,6 +48,8 @@ static const struct setting {
 	{ "certificate-lifetime-s", AT(certificate_lifetime_s), "31536000", "of the certificates of nodes" },
 	{ "rebalance-after-s", AT(rebalance_after_s), "60", "how long a skew lasts before leaderships move" },
 	{ "rebalance-day-s", AT(rebalance_day_s), "86400", "the length of the days by which replicas move" },
+	{ "change-timeout-s", AT(change_timeout_s), "600", "for a node to serve with a change, or that is undone" },
+	{ "replace-machine-after-s", AT(replace_machine_after_s), "900", "a lost one, on Kubernetes; 0: never" },
 	{ "stop-clusters-on-exit", AT(stop_clusters_on_exit), "false", "true: clusters stop when this daemon does" },
 	{ "pid-file", AT(pid_file), NULL, "receives the process id once the API is served" },
 	{ "log-output", AT(log_output), "stderr", "stderr, syslog or the path of a file" },
@@ -94,6 +96,8 @@ static const struct setting {
 	{ "kubernetes-create-secrets", AT(kubernetes.create_secrets), NULL, "JSON: make these Secrets, and exit" },
 	{ "backup", AT(backup), NULL, "write the state to this file, or - for stdout, and exit" },
 	{ "restore", AT(restore), NULL, "fill a new state store from such a file, or - for stdin, and exit" },
+	{ "restore-from-bucket", AT(restore_from_bucket), NULL, "the same from the bucket: auto, or a state's id" },
+	{ "start-afresh", AT(start_afresh), "false", "true: start with an empty state although clusters exist" },
 	{ "stop-clusters", 0, NULL, "stop the nodes of all clusters and exit; the daemon must not run" },
 };
 
@@ -214,6 +218,11 @@ bool options_use_kubernetes(const struct options *options)
 	return strcmp(options->launcher, "kubernetes") == 0;
 }
 
+bool options_copy_state(const struct options *options)
+{
+	return options->backup || options->restore || options->restore_from_bucket;
+}
+
 static bool is_range(const char *text)
 {
 	const char *slash = text ? strchr(text, '/') : NULL;
@@ -330,7 +339,7 @@ static const char *find_launcher_problem(const struct options *options)
 		return "store needs launcher kubernetes: replicas cannot share local processes";
 	if (options->store && (!options->store_tls_certificate || !options->store_tls_key || !options->store_tls_ca))
 		return "store needs store-tls-certificate, store-tls-key and store-tls-ca";
-	if (!options_use_kubernetes(options) || options->backup || options->restore)
+	if (!options_use_kubernetes(options) || options_copy_state(options))
 		return NULL;
 	if (options->store && (!options->replica_ip || !consists_of(options->replica_ip, "0123456789abcdef.:", 2, 45)))
 		return "with store, replica-ip must be the IP address of this replica";
@@ -370,6 +379,26 @@ static const char *find_backup_problem(const struct options *options)
 		return "backup-interval-ms must be 0, or a number from 200 to 31536000000";
 	if (ms > 0 && options_use_kubernetes(options) && !options->tiered_storage)
 		return "backup-interval-ms needs tiered-storage, which names the bucket";
+	if (options->restore_from_bucket && !options->tiered_storage)
+		return "restore-from-bucket needs tiered-storage, which names the bucket";
+	if (!is_either(options->start_afresh, "true", "false"))
+		return "start-afresh must be true or false";
+	return NULL;
+}
+
+static bool is_number(const char *text, long min, long max)
+{
+	return consists_of(text, "0123456789", 1, 9) && strtol(text, NULL, 10) >= min && strtol(text, NULL, 10) <= max;
+}
+
+static const char *find_limit_problem(const struct options *options)
+{
+	if (!is_number(options->max_brokers, 1, 9999))
+		return "max-brokers must be a number from 1 to 9999";
+	if (!is_number(options->change_timeout_s, 10, 3000))
+		return "change-timeout-s must be a number from 10 to 3000";
+	if (!is_number(options->replace_machine_after_s, 0, 9999999))
+		return "replace-machine-after-s must be a number from 0 to 9999999";
 	return NULL;
 }
 
@@ -393,12 +422,10 @@ static const char *find_problem(const struct options *options)
 	if (!consists_of(options->rebalance_day_s, "0123456789", 1, 6) ||
 	    strtol(options->rebalance_day_s, NULL, 10) < 3)
 		return "rebalance-day-s must be a number from 3 to 999999";
-	if (!consists_of(options->max_brokers, "0123456789", 1, 4) || strtol(options->max_brokers, NULL, 10) < 1)
-		return "max-brokers must be a number from 1 to 9999";
 	if (!consists_of(options->node_log_max_mib, "0123456789", 1, 6))
 		return "node-log-max-mib must be a number from 0 to 999999";
-	if (!!options->backup + !!options->restore + options->stop_clusters > 1)
-		return "backup, restore and stop-clusters exclude each other";
+	if (!!options->backup + !!options->restore + !!options->restore_from_bucket + options->stop_clusters > 1)
+		return "backup, restore, restore-from-bucket and stop-clusters exclude each other";
 	if (!options->tls_certificate != !options->tls_key)
 		return "tls-certificate and tls-key go together";
 	if (!region_is_name(options->region))
@@ -415,6 +442,7 @@ static const char *find_problem(const struct options *options)
 		return "aws-only-options must be refuse or store";
 	const char *problem = find_publication_problem(options);
 
+	problem = problem ? problem : find_limit_problem(options);
 	problem = problem ? problem : find_backup_problem(options);
 	return problem ? problem : find_launcher_problem(options);
 }

@@ -14,9 +14,10 @@ struct options {			/* a string is NULL if it is not set and has no default */
 	const char *advertised_host, *port_range, *advertised_ports, *access_key_file;
 	const char *aws_only_options;	/* "refuse" or "store" */
 	const char *ca_file, *certificate_lifetime_s, *rebalance_after_s, *rebalance_day_s;
-	const char *max_brokers;
+	const char *max_brokers, *change_timeout_s, *replace_machine_after_s;
 	const char *pid_file, *log_output, *node_log_max_mib;
-	const char *backup, *restore;
+	const char *backup, *restore, *restore_from_bucket;
+	const char *start_afresh;	/* "true" or "false" */
 	const char *stop_clusters_on_exit;	/* "true" or "false" */
 	const char *dev_brokers, *dev_metrics_port, *console_cluster;
 	const char *store, *store_tls_certificate, *store_tls_key, *store_tls_ca, *replica_ip;
@@ -39,6 +40,8 @@ struct options {			/* a string is NULL if it is not set and has no default */
 /* Returns false with a message in why (CONTROL_WHY_BYTES). */
 bool options_parse(struct options *options, int argc, char **argv, char *why);
 bool options_use_kubernetes(const struct options *options);
+/* Whether the process is to back up or restore the state, and exit. */
+bool options_copy_state(const struct options *options);
 void options_print_help(FILE *to);
 
 #endif

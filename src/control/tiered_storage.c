@@ -147,6 +147,18 @@ void tiered_storage_start(struct tiered_storage *tiered, struct loop_os *loop)
 	tiered->loop = loop;
 }
 
+static struct store *open_objects(struct tiered_storage *tiered)
+{
+	if (!tiered->objects)
+		tiered->objects = object_store_open(tiered->loop, &tiered->settings);
+	return tiered->objects;
+}
+
+struct store *tiered_storage_open_bucket(struct tiered_storage *tiered)
+{
+	return tiered && !tiered->is_embedded ? open_objects(tiered) : NULL;
+}
+
 bool tiered_storage_check(const struct tiered_storage *tiered, char *why)
 {
 	struct store_check check;
@@ -391,11 +403,9 @@ static struct removal *find_or_start_removal(struct control *control, const char
 	while (removal && strcmp(removal->purge.prefix, prefix) != 0)
 		removal = removal->next;
 	if (!removal) {
-		if (!tiered->objects)
-			tiered->objects = object_store_open(tiered->loop, &tiered->settings);
 		removal = mem_alloc(sizeof *removal);
 		*removal = (struct removal){
-			.purge = { .store = tiered->objects, .done = on_purged },
+			.purge = { .store = open_objects(tiered), .done = on_purged },
 			.next = tiered->removals,
 			.control = control,
 			.timer = { .fire = on_timer, .user = removal },

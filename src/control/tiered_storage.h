@@ -20,6 +20,8 @@ struct tiered_storage *tiered_storage_load(const char *path, char *why);
 struct tiered_storage *tiered_storage_embedded(const char *data_directory);
 /* Before any of the calls below but tiered_storage_check(). */
 void tiered_storage_start(struct tiered_storage *tiered, struct loop_os *loop);
+/* The store that the operator has named, or NULL if there is none or only the embedded one. tiered may be NULL. */
+struct store *tiered_storage_open_bucket(struct tiered_storage *tiered);
 /* Blocks. Whether a trial of the store succeeds; if not, why says what to change. */
 bool tiered_storage_check(const struct tiered_storage *tiered, char *why);
 /* Whether a cluster with this record finds its objects there. tiered may be NULL. */

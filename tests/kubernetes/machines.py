@@ -1,4 +1,4 @@
-"""What a cloud gives Kubernetes, simulated: machines with kubelets, zonal volumes, DNS and load balancers.
+"""What a cloud gives Kubernetes, simulated: machines with kubelets, zonal and local volumes, DNS and load balancers.
 
 A volume is attached to one pod at a time. All machines share this network namespace and its kube-proxy.
 """
@@ -69,6 +69,13 @@ class Machines(threading.Thread):
             for pod in (pod for pod in self.pods.values() if pod.node == machine):
                 pod.signal(signal.SIGKILL)
 
+    def reconnect(self, machine):
+        with self.lock:
+            for pod in (pod for pod in self.pods.values() if pod.node == machine):
+                sh(f"ip link set {pod.link} up && ip route replace {pod.ip} dev {pod.link} src {HOST}")
+            self.lost.remove(machine)
+            self.heartbeat_at = 0
+
     def stop(self):
         self.stopping = True
         self.join()
@@ -120,7 +127,7 @@ class Machines(threading.Thread):
             metadata, size = claim["metadata"], claim["spec"]["resources"]["requests"]
             machine = metadata.get("annotations", {}).get("volume.kubernetes.io/selected-node")
             if machine and f"pv-{metadata['uid']}" not in volumes:
-                self.provision(claim, self.zones[machine])
+                self.provision(claim, machine)
             elif claim["status"].get("capacity", size) != size:
                 self.expand(claim, volumes[claim["spec"]["volumeName"]])
         for name in (name for name, volume in volumes.items() if volume["status"]["phase"] == "Released"):
@@ -143,8 +150,9 @@ class Machines(threading.Thread):
         self.kube.call("PATCH", f"persistentvolumeclaims/{name}/status", {"status": status},
                        claim["metadata"]["namespace"])
 
-    def provision(self, claim, zone):
-        metadata = claim["metadata"]
+    def provision(self, claim, machine):
+        metadata, is_local = claim["metadata"], claim["spec"]["storageClassName"] == "local"
+        key, place = ("kubernetes.io/hostname", machine) if is_local else (ZONE, self.zones[machine])
         path = Path(f"volumes/pv-{metadata['uid']}").absolute()
         (path / "lost+found").mkdir(mode=0o700, parents=True, exist_ok=True)
         self.kube.call("POST", "persistentvolumes", {
@@ -153,7 +161,7 @@ class Machines(threading.Thread):
                      "storageClassName": claim["spec"]["storageClassName"], "hostPath": {"path": str(path)},
                      "claimRef": {key: metadata[key] for key in ("name", "namespace", "uid")},
                      "nodeAffinity": {"required": {"nodeSelectorTerms": [
-                         {"matchExpressions": [{"key": ZONE, "operator": "In", "values": [zone]}]}]}}}})
+                         {"matchExpressions": [{"key": key, "operator": "In", "values": [place]}]}]}}}})
 
     def attach_volumes(self, manifest):
         """The directories by claim, or None while one is missing or attached to another pod."""

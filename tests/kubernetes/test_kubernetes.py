@@ -296,37 +296,49 @@ def test_an_upgrade_of_the_chart_leaves_clusters_running(site, cluster, load):
     load.wait_for_progress()
 
 
-def test_a_crash_keeps_the_image_and_a_reboot_changes_it(site, cluster, load):
-    def image():
-        return cluster.pod("broker-1")["spec"]["containers"][0]["image"]
+def images(cluster):
+    return {pod["spec"]["containers"][0]["image"] for pod in cluster.objects("pods")}
+
+
+def upgrade_cluster(site):
+    environment = {**site.secret("moldau-credentials"), "AWS_ENDPOINT_URL": "https://moldau.moldau.svc:9080",
+                   "AWS_CA_BUNDLE": "api-ca.pem", **OFFLINE_AWS}
+    return subprocess.run([MOLDAU, "clusters", "upgrade", "Demo_1"], env=environment, capture_output=True, timeout=900,
+                          check=False).returncode
+
+
+def test_only_an_upgrade_changes_the_image(site, cluster, load):
     cluster.seen.update(cluster.operations())
     site.delete(f"pods/{cluster.pod('broker-1')['metadata']['name']}")
     cluster.wait_for_operation("HEAL_BROKER UPDATE_COMPLETE", "broker-1")
-    assert cluster.wait_until_well() and image() == "moldau:test"
-    cluster.finish(site.msk.reboot_broker(ClusterArn=cluster.arn, BrokerIds=["1"])["ClusterOperationArn"])
-    assert image() == "moldau:next"
+    cluster.wait_until_well().finish(
+        site.msk.reboot_broker(ClusterArn=cluster.arn, BrokerIds=["1"])["ClusterOperationArn"])
+    helm("upgrade", "moldau", CHART, "--reuse-values", "--set", "nodes.brokerTemplate.metadata.labels.cost=a")
+    cluster.wait_for_operation("UPDATE_POD_TEMPLATE UPDATE_COMPLETE")
+    assert images(cluster.wait_until_well()) == {"moldau:test"}
+    assert upgrade_cluster(site) == 0 and images(cluster.wait_until_well()) == {"moldau:next"}
     load.wait_for_progress()
 
 
-def test_helm_rollback_brings_back_a_broker_whose_new_image_does_not_start(site, cluster, load):
+def test_an_image_that_does_not_start_is_taken_back(site, cluster, load):
     def wait_for_new_replicas():
         site.wait("the old replicas are gone",
                   lambda: len(site.kube.list("pods", "moldau", "app.kubernetes.io/component%3Dcontrol")) == 2)
     helm("upgrade", "moldau", CHART, "--reuse-values", "--set", f"control.settings.kubernetes-image={BROKEN_IMAGE}")
     wait_for_new_replicas()
-    claims = claim_names(cluster, "broker-1")
-    site.msk.reboot_broker(ClusterArn=cluster.wait_until_well().arn, BrokerIds=["1"])
-    cluster.wait_for_operation("REBOOT_FAILED", "broker-1 did not come back")
+    claims = claim_names(cluster.wait_until_well(), "quorum-1")
+    assert upgrade_cluster(site) != 0
+    cluster.wait_for_operation("UPGRADE_SOFTWARE UPDATE_FAILED", "quorum-1 did not come back", "was rolled back")
+    assert images(cluster.wait_until_well()) == {"moldau:next"} and claim_names(cluster, "quorum-1") == claims
     helm("rollback", "moldau")
     wait_for_new_replicas()
-    assert cluster.wait_until_well().pod("broker-1")["spec"]["containers"][0]["image"] == "moldau:next"
-    assert claim_names(cluster, "broker-1") == claims
     load.wait_for_progress()
 
 
 def test_the_cluster_outlives_the_release_and_its_store_and_is_managed_again(site, cluster, load):
     """The second installation is that of Argo CD on OpenShift."""
     run_manual(site, "Backup")
+    assert cluster.arn in Path("state.json").read_text() and cluster.arn in site.secret("moldau-state")["state"]
     credentials = site.secret("moldau-credentials")
     helm("uninstall", "moldau")
     for number in range(3):
@@ -342,19 +354,25 @@ def test_the_cluster_outlives_the_release_and_its_store_and_is_managed_again(sit
     section = (TOP / "docs/kubernetes.md").read_text().split("# Argo CD and OpenShift\n")[1]
     subprocess.run(["sh", "-ec", re.search(r"```sh\n(.*?)```", section, re.DOTALL)[1]], check=True, capture_output=True)
     values = [*VALUES, "--set", "certificates.apiSecret=api,certificates.storeSecret=store,userId=none",
-              "--set", "nodes.volumeExpansion=offline,nodes.forceDelete=false", "--set-json",
+              "--set", "nodes.volumeExpansion=offline,nodes.forceDelete=false",
+              "--set", "nodes.brokerTemplate.metadata.labels.cost=a", "--set-json",
               "privateAccess=" + json.dumps({"sourceRanges": ["10.0.0.0/8"],
                                              "annotations": {EXTERNAL_DNS: "{hostname}"},
                                              "hostname": "b-{broker_id}.{cluster}.kafka.test"})]
     first, second = (subprocess.check_output(["helm", "template", "moldau", CHART, *values]) for _ in range(2))
     assert first == second and b"kind: Secret" not in first and b"runAsUser" not in first
     helm("install", "moldau", CHART, *values)
-    site.wait("the empty store has a new key", lambda: site.secret("moldau-credentials") != credentials)
+    site.wait("the empty control plane says what to do", lambda: "--restore -" in find_leader(site).log.read_text())
+    assert site.secret("moldau-credentials") == credentials
     run_manual(site, "Restore")
-    site.wait("the old key is back", lambda: site.secret("moldau-credentials") == credentials)
     Path("api-ca.pem").write_text(site.secret("api")["ca.crt"])
     site.connect("https://moldau.moldau.svc:9080", "api-ca.pem")
+    site.wait("it serves", lambda: any("serving the MSK API" in pod.log.read_text()
+                                       for pod in list(site.machines.pods.values())))
+    assert site.secret("moldau-credentials") == credentials
     cluster.msk = site.msk
+    site.wait("the brokers have the template", lambda: all(
+        "cost" in cluster.pod(f"broker-{n}")["metadata"]["labels"] for n in (1, 2, 3)))
     cluster.wait_until_well()
     cluster.finish(site.msk.reboot_broker(ClusterArn=cluster.arn, BrokerIds=["2"])["ClusterOperationArn"])
     assert "runAsUser" not in cluster.pod("broker-2")["spec"]["securityContext"]
@@ -489,7 +507,7 @@ def test_tiered_storage_with_a_key_a_web_identity_and_a_pod_identity(site, s3_ce
                 del s3.keys[key]
             assert moldau("consume old --from-beginning --count 4000") == records
         cluster.delete()
-        assert s3.objects() == {}
+        assert s3.objects_of_clusters() == []
         assert accounts >= {(audience, f"system:serviceaccount:moldau:moldau-{name}") for audience, name in (
             ("sts.amazonaws.com", "tiered-storage"), ("pods.eks.amazonaws.com", "tiered-storage"),
             ("pods.eks.amazonaws.com", "control"))}
@@ -521,7 +539,7 @@ def test_a_deleted_cluster_is_restored_with_the_interval_and_the_key_of_the_char
         assert "alice" in moldau("users list --cluster shop")
         moldau("clusters delete shop --timeout 300")
         moldau("clusters delete-backup shop")
-        assert s3.objects() == {}
+        assert s3.objects_of_clusters() == []
 
 
 def read_certificate(site, host, port):

@@ -5,6 +5,7 @@ The tests run in order, and leave the installation as they found it.
 
 import json
 import os
+import signal
 import socket
 import ssl
 import subprocess
@@ -42,9 +43,9 @@ def pod_uids(cluster):
     return {pod["metadata"]["labels"]["moldau/node"]: pod["metadata"]["uid"] for pod in cluster.objects("pods")}
 
 
-def wait_for_problem(site, cluster, text):
+def wait_for_problem(site, cluster, text, code="kubernetes_refuses"):
     site.wait(f"health says {text}", lambda: any(
-        problem["code"] == "kubernetes_refuses" and text in problem["message"]
+        problem["code"] == code and text in problem["message"]
         for problem in json.loads(moldau(cluster, "health", "--output", "json", check=False))["details"]))
 
 
@@ -94,9 +95,22 @@ def test_the_chart_renders_the_same_twice_and_its_certificate_has_the_full_name(
         context.wrap_socket(plain, server_hostname="moldau.moldau.svc.cluster.local").close()
 
 
+def test_values_of_earlier_releases_render_with_a_warning_and_nothing_prunes_the_certificates(site):
+    def render(values):
+        return subprocess.check_output(["helm", "template", "moldau", CHART, *VALUES, "--set", values], text=True)
+    bucket = "tieredStorage.bucket=b,tieredStorage.endpoint=https://s3.test,tieredStorage.credentialsSecret=s3"
+    rendered = render(f"{bucket},tieredStorage.prefix=2026")
+    assert "rsm.config.key.prefix=2026" in rendered and "WARNING" not in rendered
+    assert 'WARNING: the chart has no value "store.siz"' in render("store.siz=1")
+    assert 'does not start with "cold" for nodes.volumeExpansion' in render("nodes.volumeExpansion=cold")
+    for name in ("moldau-api-tls", "moldau-store-tls"):
+        annotations = site.get(f"secrets/{name}")["metadata"]["annotations"]
+        assert annotations["helm.sh/resource-policy"] == "keep"
+        assert "Prune=false" in annotations["argocd.argoproj.io/sync-options"]
+
+
 def test_a_change_that_cannot_take_effect_is_refused_beforehand(site):
-    for value, reason in (("storageClas=fast", "storageClas"), ("nodes.volumeExpansion=cold", "volumeExpansion"),
-                          ("commonLabels.moldau/role=x", "moldau/role"), ("store.size=2Gi", "--cascade=orphan"),
+    for value, reason in (("commonLabels.moldau/role=x", "moldau/role"), ("store.size=2Gi", "--cascade=orphan"),
                           ("control.hostnames={msk.example.com}", "which the API's certificate lacks"),
                           ("nodes.podTemplate.spec.containers[0].name=moldau,"
                            "nodes.podTemplate.spec.containers[0].image=other", "image")):
@@ -130,6 +144,16 @@ def test_a_restart_obeys_a_budget_that_only_the_api_server_knows(site, cluster, 
     assert pod_uids(cluster)["broker-3"] != before["broker-3"]
 
 
+def test_a_second_budget_is_named_by_the_operation_and_by_health(site, cluster, load):
+    site.kube.call("POST", "poddisruptionbudgets", {"metadata": {"name": "second"}, "spec": {
+        "minAvailable": 1, "selector": {"matchLabels": {"moldau/role": "broker"}}}}, "moldau")
+    reboot = site.msk.reboot_broker(ClusterArn=cluster.arn, BrokerIds=["3"])["ClusterOperationArn"]
+    cluster.wait_for_operation("REBOOT_IN_PROGRESS", "broker-3 cannot be stopped now", "more than one")
+    wait_for_problem(site, cluster, "has a second PodDisruptionBudget")
+    site.delete("poddisruptionbudgets/second")
+    cluster.finish(reboot)
+
+
 def test_a_pod_that_exceeds_the_quota_shows_in_the_operation_and_in_health(site, cluster, load):
     def set_quota(cpus):
         site.kube.call("PATCH", "resourcequotas/team", {"spec": {"hard": {"limits.cpu": cpus}}}, "moldau")
@@ -141,6 +165,30 @@ def test_a_pod_that_exceeds_the_quota_shows_in_the_operation_and_in_health(site,
     set_quota(QUOTA["limits.cpu"])
     cluster.wait_until_well()
     site.wait("health no longer says so", lambda: "quota" not in moldau(cluster, "health", check=False))
+    load.wait_for_progress()
+
+
+def test_a_template_that_never_serves_costs_one_node_of_one_cluster_and_is_undone(site, cluster, load):
+    other = site.create("other").wait_until_well()
+    upgrade(site, "--set", "nodes.brokerTemplate.spec.nodeSelector.pool=kafak,control.settings.change-timeout-s=60")
+
+    def with_template():
+        return [(each, pod["metadata"]["labels"]["moldau/node"]) for each in (cluster, other)
+                for pod in each.objects("pods") if "pool" in pod["spec"]["nodeSelector"]]
+    (tried, node), = site.wait("one pod has it", with_template)
+    spared = other if tried is cluster else cluster
+    before = pod_uids(spared)
+    wait_for_problem(site, tried, "cannot be scheduled", "node_waits")
+    victim = tried.pod("broker-2" if node == "broker-3" else "broker-3")["metadata"]
+    site.machines.find(victim["name"]).signal(signal.SIGKILL)
+    tried.wait_for_operation("HEAL_BROKER UPDATE_COMPLETE", f"{victim['labels']['moldau/node']} exited")
+    assert with_template() in ([(tried, node)], []) and victim["uid"] in pod_uids(tried).values()
+    tried.wait_for_operation("UPDATE_POD_TEMPLATE UPDATE_FAILED", "cannot be scheduled", "was rolled back")
+    wait_for_problem(site, tried.wait_until_well(), f"{node} did not come back", "change_undone")
+    assert not with_template() and pod_uids(spared) == before
+    upgrade(site)
+    site.wait("health no longer says so", lambda: "undone" not in moldau(tried, "health", check=False))
+    other.delete()
     load.wait_for_progress()
 
 

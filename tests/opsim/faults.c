@@ -154,8 +154,13 @@ static bool strand_volume(struct machine *m)
 
 	if (!w.is_kubernetes || !volume->formatted || !may_lose_volume(m))
 		return false;
+	if (!volume->stranded)
+		volume->stranded_ms = w.now_ms;
 	volume->stranded = true;
-	volume->repair_ms = w.now_ms + random_between(10 * SECOND, 10 * MINUTE);
+	volume->return_ms = 0;
+	if (random_percent(50))
+		volume->return_ms = w.now_ms + random_between(MINUTE, 2 * w.lost_machine_ms + 2 * MINUTE);
+	volume->repair_ms = w.now_ms + (random_percent(25) ? random_between(10 * SECOND, 10 * MINUTE) : 2 * HOUR);
 	freeze_for(m, 24 * HOUR);
 	return true;
 }
@@ -284,6 +289,22 @@ static void step_volume(const struct machine *m, struct volume *volume)
 	volume->repair_ms = 0;
 }
 
+/* Its pod may be gone, and its node may have another volume by now. */
+static void bring_back_machine(struct machine *m, struct volume *volume)
+{
+	if (!volume->stranded || !volume->return_ms || w.now_ms < volume->return_ms)
+		return;
+	note("the lost machine of %s returns", m->name);
+	count(C_MACHINE_RETURNS);
+	volume->stranded = false;
+	volume->repair_ms = volume->corrupt ? w.now_ms : 0;
+	if (volume != machine_volume(m))
+		return;
+	m->table_volume = 0;
+	kill_process(m);
+	w.disturbed_ms = w.now_ms;
+}
+
 void faults_step(void)
 {
 	if (w.now_ms < w.launcher_outage_until_ms && w.is_kubernetes)
@@ -314,6 +335,8 @@ void faults_step(void)
 			machine_volume(m)->terminating = true;
 			m->loses_claim_at_stop = false;
 		}
+		for (int i = 1; i <= m->last_made; i++)
+			bring_back_machine(m, &m->volumes[i]);
 		step_volume(m, machine_volume(m));
 	}
 }

@@ -6,6 +6,7 @@
 #include "control/operations/update.h"
 #include "control/store/record.h"
 #include "control/settings.h"
+#include "control/store/lost_state.h"
 #include "control/store/store.h"
 #include "world.h"
 
@@ -132,15 +133,79 @@ void check_give_up(struct machine *m, int number)
 	}
 }
 
+/* A machine that is gone may return, so its volume counts as a copy like any other. */
+static void check_lost_machine(struct machine *m, int number)
+{
+	struct volume *volume = &m->volumes[number];
+	bool is_stranded = volume->stranded;
+
+	count(C_MACHINE_REPLACED);
+	if (w.now_ms - volume->stranded_ms < w.lost_machine_ms)
+		violate("BLAME", "the machine of %s is replaced while it may be rebooting", m->name);
+	volume->stranded = false;
+	check_give_up(m, number);
+	volume->stranded = is_stranded;
+}
+
 void check_replacement(struct machine *m, int number)
 {
 	const struct volume *volume = &m->volumes[number];
+	bool has_just_returned = volume->return_ms && w.now_ms - volume->return_ms < 6 * SECOND;
 
 	if (!volume->formatted || volume->terminating)
 		return;
+	if (volume->stranded || has_just_returned) {
+		check_lost_machine(m, number);
+		return;
+	}
 	if (!volume->was_corrupt && volume->disk == META_DISK_OK)
 		violate("BLAME", "the good volume of %s is set aside", m->name);
 	check_give_up(m, number);
+}
+
+void check_old_claim(struct machine *m, int number)
+{
+	const struct volume *old = &m->volumes[number], *present = machine_volume(m);
+
+	note("the old claim of %s is deleted", m->name);
+	count(C_OLD_CLAIM_DELETED);
+	if (old == present || (!present->formatted && !is_excused()))
+		violate("LAST-COPY", "the old claim of %s is deleted before a new one has served", m->name);
+	for (int index = 0; index < PARTITIONS_MAX && m->is_broker && !is_excused(); index++) {
+		const struct meta_part *part = metadata_partition(index);
+		int64_t end = old->ends[index] < w.committed[index] ? old->ends[index] : w.committed[index];
+
+		if (part && meta_ids_has(&part->replicas, m->id) && present->ends[index] < end)
+			violate("LAST-COPY", "the old claim of %s is deleted before partition %d is filled",
+				m->name, index);
+	}
+}
+
+void check_lost_state(const struct control *control)
+{
+	struct lost_state lost;
+
+	if (machine_volume(machine_find(true, 1))->serial && !lost_state_detect(control, NULL, NULL, &lost))
+		violate("LAST-COPY", "an empty control plane would start afresh beside a cluster");
+}
+
+/* What Kubernetes would start next counts too. */
+static void check_cost_of_bad_changes(void)
+{
+	const struct machine *first = NULL;
+
+	for (struct machine *m = w.machines; m < w.machines + MACHINES; m++) {
+		const json_t *settings = m->process.state != PROCESS_NONE ? m->process.settings : NULL;
+		const char *fault = policies_find_bad_change(w.is_kubernetes ? m->template : settings);
+
+		m->has_lost_change &= fault != NULL;
+		if (!fault || m->has_lost_change)
+			continue;
+		if (first)
+			violate("ONE-NODE", "%s has a change with which it %s, and %s has a bad one too", m->name,
+				fault, first->name);
+		first = m;
+	}
 }
 
 /* ---- settings ---- */
@@ -200,6 +265,7 @@ void check_note_restore(void)
 	is_restored = true;
 	check_forget_restarts();
 	for (struct machine *m = w.machines; m < w.machines + MACHINES; m++) {
+		m->has_lost_change = true;
 		m->earlier_settings[0] = m->process.settings;
 		m->earlier_settings[1] = m->pod.settings;
 		m->earlier_settings[2] = m->template;
@@ -331,6 +397,7 @@ void check_after_tick(uint64_t elapsed_ms)
 	if (w.deleting)
 		return;
 	check_settings();
+	check_cost_of_bad_changes();
 	for (struct machine *m = machine_find(true, 1); m < w.machines + MACHINES; m++) {
 		check_promptness(m, elapsed_ms);
 		check_cut_off_broker(m, elapsed_ms);

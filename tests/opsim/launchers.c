@@ -1,8 +1,10 @@
-/* launchers.c - models of the two launchers. They follow launcher/local*.c, and kubernetes/pods.c and volumes.c. */
+/* launchers.c - models of the two launchers. They follow launcher/local*.c and the files of kubernetes/. */
 #include <stdio.h>
 
 #include "control/kubernetes/stop_plan.h"
 #include "control/launcher/launcher.h"
+#include "control/operations/revision.h"
+#include "control/store/digest.h"
 #include "control/store/record.h"
 #include "control/settings.h"
 #include "world.h"
@@ -37,9 +39,21 @@ static json_t *build_settings(const struct node *node)
 	if (node->kind == NODE_BROKER)
 		json_object_set(settings, "instanceType",
 				record_get(node->cluster->record, "spec.brokerNodeGroupInfo.instanceType"));
-	if (policies_template() > 0)
-		json_object_set_new(settings, "template", json_integer(policies_template()));
+	if (!w.is_kubernetes)
+		return settings;
+	const char *present = record_text(machine_of(node)->template, "image");
+	char digest[17];
+
+	json_object_set_new(settings, "template", json_integer(record_int(node->start.revision, "template")));
+	json_object_set_new(settings, "image", json_string(revision_choose_image(node, present, policies_image())));
+	record_digest(settings, sizeof digest / 2, digest);
+	json_object_set_new(settings, "digest", json_string(digest));
 	return settings;
+}
+
+static const char *digest_of(const json_t *settings)
+{
+	return record_text(settings, "digest");
 }
 
 static void describe_exit(bool failed, struct node_process *ret)
@@ -88,6 +102,11 @@ static bool is_name_free(struct launcher *l, const struct control *control, cons
 		if (machine_volume(m)->serial)
 			return false;
 	return true;
+}
+
+static bool has_clusters(struct launcher *l, char *why)
+{
+	return !is_name_free(l, NULL, NULL, why);
 }
 
 static int find_highest_broker(struct launcher *l, const struct cluster *cluster)
@@ -311,7 +330,32 @@ static void kubernetes_maintain(struct launcher *l, struct cluster *cluster, nod
 		if (!((struct model_node *)node->launcher_data)->stop && node->process.running && pod->run > 0 &&
 		    !pod->deleting && pod->volume == record_int(node->record, "volume"))
 			set_finalizer(node, false);
+		if (pod->uid && pod->settings == machine_of(node)->template)
+			revision_note_process(node, record_text(pod->settings, "image"), digest_of(pod->settings));
+		if (node->serving && !node_json_machine(node))
+			node_put_machine(node, json_string(node->name));
 	}
+}
+
+static json_t *kubernetes_build_revision(struct launcher *l, const struct cluster *cluster)
+{
+	(void)l, (void)cluster;
+	return json_pack("{s:i, s:{}}", "template", policies_template(), "options");
+}
+
+static int kubernetes_delete_volume(struct launcher *l, const struct node *node, int64_t volume, char *why)
+{
+	struct machine *m = machine_of(node);
+
+	(void)l;
+	if (!(m->view.claims >> volume & 1))
+		return OK;
+	if (!is_out(why) && m->volumes[volume].serial) {
+		check_old_claim(m, (int)volume);
+		m->volumes[volume] = (struct volume){ 0 };
+		control_crash_point();
+	}
+	return E_AGAIN;
 }
 
 static int kubernetes_create_volume(struct launcher *l, struct node *node, char *why)
@@ -386,15 +430,25 @@ static bool end_pod(struct node *node)
 	return true;
 }
 
-static void observe_pod(struct model_node *state, const struct pod *pod)
+static void observe_pod(struct node *node, const struct pod *pod)
 {
+	struct model_node *state = node->launcher_data;
+	const struct machine *m = machine_of(node);
 	struct node_process *process = &state->process;
 	bool is_held_up = w.now_ms < w.launcher_outage_until_ms || w.now_ms < state->retry_ms;
 
 	process->is_evicted = process->running && pod->deleting;
 	process->awaits_eviction = state->stop && state->is_planned;
 	process->is_unready = process->running && !pod->ready;
-	process->is_outdated = process->running && record_int(pod->settings, "template") != policies_template();
+	process->is_outdated = (m->template && record_int(m->template, "template") != policies_template()) ||
+			       (process->running && record_int(pod->settings, "template") != policies_template());
+	process->is_template_accepted = true;
+	process->has_other_image = node_json_served_image(node) &&
+				   !json_equal(node_json_served_image(node), record_get(m->template, "image"));
+	process->is_unplaced = pod->unplaced && !pod->deleting && pod->volume == node_get_volume(node) &&
+			       m->volumes[pod->volume].formatted;
+	/* A template that selects other machines looks the same to the scheduler as a machine that is gone. */
+	process->is_stranded = process->is_unplaced && w.now_ms >= w.launcher_outage_until_ms;
 	process->stop_obstacle = process->running && is_held_up ? "cannot be stopped now" : NULL;
 }
 
@@ -423,7 +477,7 @@ static void kubernetes_poll(struct launcher *l, struct node *node, struct node_p
 
 	if (state->process.running && !(pod->uid == state->pod_uid && pod->run == state->run && pod->running))
 		describe_exit(pod->uid == state->pod_uid && pod->failed && !pod->deleting, &state->process);
-	observe_pod(state, pod);
+	observe_pod(node, pod);
 	*ret = state->process;
 	bool ends_pod_first = state->is_planned && pod->run > 0 && !pod->deleting;
 
@@ -474,7 +528,13 @@ static int kubernetes_start(struct launcher *l, struct node *node, char *why)
 		return E_AGAIN;
 	if (!m->template && !ensure_budget(node->cluster, node->kind))
 		return E_AGAIN;
-	json_t *settings = build_settings(node);
+	if (pod->uid && !pod->unplaced && !pod->deleting && pod->volume == node_get_stranded_volume(node) &&
+	    pod->volume != node_get_volume(node)) {
+		node_put_volume(node, json_integer(pod->volume));
+		node_mark_volume_served(node, true);
+	}
+	bool is_kept = m->template && revision_may_repeat_start(node, digest_of(m->template));
+	json_t *settings = is_kept ? json_incref(m->template) : build_settings(node);
 
 	if (json_equal(settings, m->template))
 		json_decref(settings);
@@ -489,7 +549,8 @@ static int kubernetes_start(struct launcher *l, struct node *node, char *why)
 			(pod->ready && pod->volume == m->volume);
 
 	if (pod->uid && (pod->deleting || (!is_current && !may_stay))) {
-		if ((pod->deleting || protect_volume(node)) && pod->ready == m->pod.ready)	/* the precondition */
+		if ((pod->deleting || protect_volume(node)) && pod->ready == m->pod.ready &&
+		    pod->unplaced == m->pod.unplaced)	/* the precondition */
 			delete_pod(node, MINUTE);
 	} else if (pod->run > (pod->uid == state->pod_uid ? state->run : 0)) {
 		*state = (struct model_node){ pod->uid, pod->run, .process.running = true };
@@ -512,7 +573,7 @@ struct launcher *model_launcher_open(void)
 	.allocate = allocate_cluster, .destroy = destroy_cluster, .allocate_node = allocate_node, \
 	.destroy_node = destroy_node, .open_node = open_node, .close_node = close_node, .describe_log = describe_log, \
 	.volume_used_bytes = volume_used_bytes, .is_name_free = is_name_free, \
-	.find_highest_broker = find_highest_broker
+	.has_clusters = has_clusters, .find_highest_broker = find_highest_broker
 	static const struct launcher_calls local_calls = {
 		COMMON_CALLS,
 		.start = local_start,
@@ -534,11 +595,17 @@ struct launcher *model_launcher_open(void)
 		.prepare_node = kubernetes_prepare_node,
 		.maintain = kubernetes_maintain,
 		.find_refusal = policies_find_refusal,
+		.build_revision = kubernetes_build_revision,
+		.find_revision = kubernetes_build_revision,
+		.delete_volume = kubernetes_delete_volume,
 	};
 	static struct launcher local = { &local_calls, .identity = "", .timeout_factor = 1 };
 	static struct launcher kubernetes = { &kubernetes_calls, .identity = "", .is_remote = true, .timeout_factor = 5,
 					      .freeze_grace_ms = 10000 };
+	static char digest[16];
 
+	snprintf(digest, sizeof digest, "%d", policies_template());
+	kubernetes.values_digest = digest;
 	kubernetes.expansion_interval_s = 6 * HOUR / SECOND;
 	kubernetes.expands_offline = w.expands_offline;
 	return w.is_kubernetes ? &kubernetes : &local;

@@ -1,7 +1,6 @@
 /* machines.c - processes, the quorum's majority, and what Kubernetes does with pods and claims by itself. */
 #include <stdio.h>
 
-#include "control/store/record.h"
 #include "world.h"
 
 #define CRASH_AFTER_MS 3000		/* with CRASHES_LATER */
@@ -151,7 +150,7 @@ static void step_process(struct machine *m)
 	} else if (p->state == PROCESS_STOPPING) {
 		process_end(m, false);
 		m->stopped_cleanly = true;
-	} else if (volume->corrupt || !volume->serial || machine_has_setting(m, "num.partitions", CRASHES_AT_START)) {
+	} else if (volume->corrupt || !volume->serial || policies_crashes(p->settings)) {
 		process_end(m, true);
 	} else {
 		p->state = PROCESS_RUNNING;
@@ -183,7 +182,7 @@ static bool can_start_container(struct machine *m)
 	const struct volume *volume = &m->volumes[m->pod.volume];
 
 	return volume->serial && (m->pod.run > 0 || !volume->terminating) && !machine_is_down(m) &&
-	       strcmp(record_text(m->pod.settings, "instanceType"), UNSCHEDULABLE_TYPE) != 0;
+	       !policies_is_unschedulable(m->pod.settings);
 }
 
 static void step_pod(struct machine *m)
@@ -194,7 +193,10 @@ static void step_pod(struct machine *m)
 		*pod = (struct pod){ .uid = ++w.serials, .settings = m->template, .volume = m->volume,
 				     .due_ms = w.now_ms + random_between(100, 1500) };
 		note("%s gets a pod", m->name);
+		pod->unplaced = true;
+		w.result->counters[C_BAD_REVISION] += policies_find_bad_change(pod->settings) != NULL;
 	}
+	pod->unplaced &= m->volumes[pod->volume].stranded || policies_is_unschedulable(pod->settings);
 	if (m->replicas == 0)
 		pod_delete(m, MINUTE);
 	if (pod->deleting && (pod->run == 0 || !machine_is_down(m))) {

@@ -290,6 +290,20 @@ static bool kill_frozen_container(struct machine *m)
 	return true;
 }
 
+/* A store that was restored during a change does not know that it must undo it. An upgrade restarts all nodes. */
+static bool repeat_upgrade(const struct machine *m)
+{
+	const char *partitions = json_string_value(json_object_get(m->template, "num.partitions"));
+	bool has_bad_image = m->has_lost_change && policies_is_bad_image(record_text(m->template, "image"));
+	bool crashes_later = m->template == m->earlier_settings[2] && partitions &&
+			     strcmp(partitions, CRASHES_LATER) == 0;
+
+	if (!(has_bad_image || crashes_later) || update_find_running(w.cluster))
+		return false;
+	policies_correct_image();
+	return update("/software", json_object());
+}
+
 bool operator_repair(void)
 {
 	bool is_overdue = w.now_ms - w.changed_ms > MINUTE || (w.now_ms - w.calm_ms > 3 * MINUTE && random_percent(1));
@@ -299,7 +313,8 @@ bool operator_repair(void)
 	if (w.has_backup && backups_resume_restore())
 		return true;
 	for (struct machine *m = w.machines; m < w.machines + MACHINES && is_overdue; m++)
-		if (kill_frozen_container(m) || give_up_kept_volume(m) || rescue_retained_volume(m))
+		if (kill_frozen_container(m) || give_up_kept_volume(m) || rescue_retained_volume(m) ||
+		    repeat_upgrade(m))
 			return true;
 	const json_t *properties = record_get(w.cluster->record, "spec.serverProperties");
 	const char *partitions = json_string_value(json_object_get(properties, "num.partitions"));

@@ -1,8 +1,12 @@
 /*
  * policies.c - a company's Kubernetes: readiness and disruption budgets, a third party that drains machines at any
- * moment, admission that refuses pods, and an operator who changes the pods' template.
+ * moment, admission that refuses pods, and an operator who changes the pods' template and image.
  */
+#include <stdio.h>
+#include <stdlib.h>
+
 #include "control/cluster.h"
+#include "control/operations/revision.h"
 #include "control/store/record.h"
 #include "world.h"
 
@@ -11,6 +15,13 @@
 #define DRAIN_PATIENCE_MS MINUTE
 #define SILENT_REFUSAL_MAX_MS (10 * SECOND)
 
+/* The remainder of a template's or an image's number. */
+enum quality { WORKS,
+	       WORKS_TOO,
+	       CRASHES,
+	       UNSCHEDULABLE,
+	       QUALITIES };
+
 static struct {
 	struct rng rng;
 	bool drains, has_admission;
@@ -18,7 +29,7 @@ static struct {
 	struct machine *drained;	/* whose pod the third party keeps trying to evict, or NULL */
 	uint64_t drain_end_ms, next_event_ms, refusal_end_ms, unreported_ms;
 	uint64_t budget_ms;		/* when the control plane last saw to the budgets, knowing all nodes */
-	int template;
+	int template, image;		/* their numbers say whether they work */
 } policies;
 
 void policies_open(uint64_t seed)
@@ -128,7 +139,9 @@ static void begin_event(void)
 	} else if (kind == 1 && policies.has_admission) {
 		note("operator: changes the pod template");
 		count(C_TEMPLATE_CHANGE);
-		policies.template ++;
+		policies.template = (policies.template / QUALITIES + 1) * QUALITIES + (int)rng_below(&policies.rng, 4);
+		if (rng_below(&policies.rng, 2) == 0)
+			policies.image = policies.template;
 		control_crash(rng_below(&policies.rng, 3 * SECOND));
 	} else if (policies.drains && !policies.drained && m->pod.uid) {
 		policies.drained = m;
@@ -176,9 +189,64 @@ int policies_template(void)
 	return policies.template;
 }
 
+const char *policies_image(void)
+{
+	static char name[16];
+
+	snprintf(name, sizeof name, "%d", policies.image);
+	return name;
+}
+
+void policies_correct_image(void)
+{
+	policies.image -= policies.image % QUALITIES;
+}
+
+bool policies_is_bad_image(const char *image)
+{
+	return strtol(image, NULL, 10) % QUALITIES >= CRASHES;
+}
+
+static bool has_quality(const json_t *settings, enum quality quality)
+{
+	return record_int(settings, "template") % QUALITIES == quality ||
+	       strtol(record_text(settings, "image"), NULL, 10) % QUALITIES == quality;
+}
+
+bool policies_is_unschedulable(const json_t *settings)
+{
+	return has_quality(settings, UNSCHEDULABLE) ||
+	       strcmp(record_text(settings, "instanceType"), UNSCHEDULABLE_TYPE) == 0;
+}
+
+bool policies_crashes(const json_t *settings)
+{
+	const char *partitions = json_string_value(json_object_get(settings, "num.partitions"));
+
+	return has_quality(settings, CRASHES) || (partitions && strcmp(partitions, CRASHES_AT_START) == 0);
+}
+
+const char *policies_find_bad_change(const json_t *settings)
+{
+	const char *partitions = json_string_value(json_object_get(settings, "num.partitions"));
+
+	if (w.is_kubernetes && policies_is_unschedulable(settings))
+		return "cannot be scheduled";
+	if (policies_crashes(settings))
+		return "crashes";
+	return partitions && strcmp(partitions, NEVER_REGISTERS) == 0 ? "never registers" : NULL;
+}
+
+/* A good template is undone too if a fault has kept its first node down. */
 const char *policies_find_difference(void)
 {
-	for (const struct machine *m = w.machines; m < w.machines + MACHINES; m++)
+	const char *listed = meta_conf_get(w.truth, "brokers", STR(META_LAUNCHER), META_LAUNCHER_CHANGE_UNDONE);
+	bool is_undone = w.is_kubernetes && revision_find_failure(w.cluster);
+
+	if (is_undone && !listed)
+		return "a template was undone, and health does not say so";
+	w.result->counters[C_TEMPLATE_UNDONE] |= is_undone;
+	for (const struct machine *m = w.machines; m < w.machines + MACHINES && !is_undone; m++)
 		if (m->pod.uid && record_int(m->pod.settings, "template") != policies.template)
 			return "a pod has an old template";
 	return is_refusal_listed() ? "health lists a refusal that is over" : NULL;

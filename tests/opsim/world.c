@@ -160,7 +160,8 @@ static void start_control(void)
 	control = mem_alloc(sizeof *control);
 	*control = (struct control){ .loop = &loop, .store = model_store_open(), .launcher = model_launcher_open(),
 				     .region = "us-east-1", .account_id = "000000000000",
-				     .balancing_lasting_ms = 3 * SECOND, .brokers_max = BROKERS_MAX };
+				     .balancing_lasting_ms = 3 * SECOND, .brokers_max = BROKERS_MAX,
+				     .trial_timeout_ms = w.trial_timeout_ms, .lost_machine_ms = w.lost_machine_ms };
 	control->balancing_day_ms = w.has_pattern ? PATTERN_DAY_MS : SHORT_DAY_MS;
 	if (w.published_ports)
 		control->publication = (struct publication){ PUBLISHED_HOST, FIRST_PUBLISHED_PORT,
@@ -174,6 +175,8 @@ static void start_control(void)
 	(void)control_steady_ms(control);
 	for (int i = 0; i < MACHINES; i++)	/* PROMPT: it cannot know how long a broker was silent */
 		w.machines[i].unattended_ms = 0;
+	if (w.store_is_lost)
+		check_lost_state(control);
 	must(reconciler_start(control) == OK);
 }
 
@@ -356,6 +359,8 @@ void world_run(uint64_t seed, struct result *result)
 	if (!w.is_kubernetes && !w.old_image && seed % 2 == 0)	/* some ranges are too small for all brokers */
 		w.published_ports = seed % 8 == 0 ? BROKERS_MAX - 1 : BROKERS_MAX;
 	w.has_backup = seed % 12 == 11 && !w.old_image;
+	w.trial_timeout_ms = seed % 4 == 0 ? MINUTE : 10 * MINUTE;
+	w.lost_machine_ms = seed % 11 < 7 ? 20 * SECOND : 15 * MINUTE;
 	w.fills_volumes = seed % 3 == 1;
 	w.expands_offline = seed % 12 == 1;
 	result->counters[C_KUBERNETES] = w.is_kubernetes;

@@ -56,7 +56,9 @@
 	X(C_OVERLOAD, "overloads") \
 	X(C_DRAIN, "pods evicted by a drain") X(C_EVICTION, "pods evicted by the control plane") \
 	X(C_EVICTION_REFUSED, "evictions refused") X(C_POD_REFUSED, "seeds with a pod refused") \
-	X(C_TEMPLATE_CHANGE, "changes of the pod template") \
+	X(C_TEMPLATE_CHANGE, "changes of the pod template") X(C_BAD_REVISION, "pods with a bad revision") \
+	X(C_TEMPLATE_UNDONE, "templates undone") X(C_MACHINE_REPLACED, "lost machines replaced") \
+	X(C_MACHINE_RETURNS, "lost machines that return") X(C_OLD_CLAIM_DELETED, "their claims deleted when filled") \
 	X(C_GROWTH, "volumes grown by auto-scaling") X(C_GROWTH_BESIDE, "operations beside those") \
 	X(C_AT_MAXIMUM, "seeds that end at the maximum") X(C_NO_ROOM, "seeds that end without room") \
 	X(C_BALANCE_LEADER, "leaderships moved for load") X(C_BALANCE_COPY, "replicas moved for load") \
@@ -87,7 +89,8 @@ struct volume {
 	bool terminating;		/* its claim was deleted, and goes when no pod uses it */
 	bool has_finalizer;		/* the control plane's, which keeps it without a pod */
 	bool is_exposed;		/* the control plane has ended its pod while its claim was not deleted */
-	bool stranded;			/* on a machine that never returns */
+	bool stranded;			/* on a machine that is gone, since stranded_ms */
+	uint64_t stranded_ms, return_ms;	/* return_ms 0: it never returns */
 	enum meta_disk disk;
 	uint64_t repair_ms;		/* when the operator repairs it, or deletes its claim if it is stranded */
 	int64_t asked_gib, device_gib, mounted_gib;	/* volumes.c: of the claim, the device and its file system */
@@ -114,6 +117,7 @@ struct pod {
 	json_t *settings;
 	int volume, run;
 	bool running, failed, deleting, ready;
+	bool unplaced;			/* the scheduler finds no machine for it */
 	uint64_t probed_ms;
 	uint64_t due_ms;		/* of the next start of its container, or of the end of its grace period */
 };
@@ -151,10 +155,12 @@ struct machine {
 	uint64_t unattended_ms, needed_ms, cut_off_ms;
 	uint64_t links_restart_ms;	/* when it was last stopped for being cut off; 0: that may be forgotten */
 	const json_t *earlier_settings[3];	/* from before the store was restored; they stay until a restart */
+	bool has_lost_change;		/* a bad one, of which the restored store knows nothing */
 	int published_port;		/* at which it first listened, or 0 */
 };
 
 struct cluster;
+struct control;
 struct launcher;
 
 struct world {
@@ -172,6 +178,7 @@ struct world {
 	uint32_t fault_mask, lag_max_ms, catch_up_percent;
 	uint64_t launcher_outage_until_ms, store_full_until_ms, throttled_until_ms, control_down_until_ms;
 	uint64_t disturbed_ms;		/* the last event that the control plane may not know yet */
+	uint64_t trial_timeout_ms, lost_machine_ms;	/* the control plane's settings */
 	uint64_t calm_ms;		/* when the faults ended */
 	int calls_until_crash;		/* of the control plane, counted in calls of the launcher; 0: never */
 	int serials;
@@ -269,6 +276,14 @@ bool policies_admit_pod(void);
 const char *policies_find_refusal(struct launcher *l, const struct cluster *cluster);
 /* The number of the operator's present pod template. */
 int policies_template(void);
+/* The operator's present image. */
+const char *policies_image(void);
+void policies_correct_image(void);
+bool policies_is_bad_image(const char *image);
+/* Whether no process ever serves with these settings of a pod or a process, and which change is to blame; or NULL. */
+const char *policies_find_bad_change(const json_t *settings);
+bool policies_is_unschedulable(const json_t *settings);
+bool policies_crashes(const json_t *settings);
 /* As check_difference(). */
 const char *policies_find_difference(void);
 
@@ -361,6 +376,10 @@ void check_stop(struct machine *m);
 void check_planned_stop(struct machine *m);
 void check_give_up(struct machine *m, int volume);
 void check_replacement(struct machine *m, int volume);
+/* The claim that a lost machine has left behind is deleted. */
+void check_old_claim(struct machine *m, int volume);
+/* A control plane starts with an empty store. */
+void check_lost_state(const struct control *control);
 void check_after_tick(uint64_t elapsed_ms);
 void check_forget_settings(void);
 /* The control plane may no longer know when it restarted a broker. */

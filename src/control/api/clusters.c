@@ -69,6 +69,15 @@ static json_t *render_warning(const json_t *spec)
 	return both;
 }
 
+/* As in MSK, a cluster whose change was undone is described as before. Its operation has the error. */
+static const listed_problem *find_present_problem(const struct problem_list *list)
+{
+	for (int32_t i = 0; i < list->n; i++)
+		if (!str_is(list->v[i].code, "change_undone"))
+			return &list->v[i];
+	return NULL;
+}
+
 /* What the control plane itself has to say comes first. MSK's codes are in upper case. */
 static void add_problems(const struct cluster *cluster, json_t *out)
 {
@@ -78,13 +87,15 @@ static void add_problems(const struct cluster *cluster, json_t *out)
 	health_list(cluster, &list);
 	if (list.n > 0)
 		json_object_set_new(out, "moldauProblems", health_to_json(&list));
-	if (list.n > 0 && !record_get(out, "stateInfo")) {
-		for (int32_t i = 0; i < list.v->code.len && i + 1 < PROBLEM_NAME_BYTES; i++)
-			code[i] = (char)toupper((unsigned char)list.v->code.p[i]);
+	const listed_problem *first = find_present_problem(&list);
+
+	if (first && !record_get(out, "stateInfo")) {
+		for (int32_t i = 0; i < first->code.len && i + 1 < PROBLEM_NAME_BYTES; i++)
+			code[i] = (char)toupper((unsigned char)first->code.p[i]);
 		if (list.n > 1)
 			snprintf(others, sizeof others, " (and %d more)", list.n - 1);
 		json_object_set_new(out, "stateInfo", json_pack("{s:s, s:s++}", "code", code, "message",
-				    problem_is_error(list.v) ? "" : "warning: ", list.v->message.p, others));
+				    problem_is_error(first) ? "" : "warning: ", first->message.p, others));
 	}
 	problem_list_release(&list);
 }

@@ -119,7 +119,8 @@ bool create_check_broker_count(struct call *call, const char *parameter, const j
 	if (total > call->control->brokers_max)
 		return call_fail(call, API_BAD_REQUEST, parameter,
 				 "All clusters together may have %d brokers. Delete a cluster first, or raise the "
-				 "setting max-brokers of moldau-control.", call->control->brokers_max);
+				 "setting max-brokers of moldau-control.",
+				 call->control->brokers_max);
 	return true;
 }
 

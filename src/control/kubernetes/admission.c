@@ -178,7 +178,7 @@ static void try_template(struct launcher *l, struct node *node, const json_t *se
 	json_decref(manifest);
 }
 
-const char *kubernetes_template_refusal(const struct node *node)
+static const char *find_template_refusal(const struct node *node)
 {
 	return ((const struct kubernetes_node *)node->launcher_data)->dry_run->refusal;
 }
@@ -207,8 +207,8 @@ const char *kubernetes_find_refusal(struct launcher *l, const struct cluster *cl
 	for (const struct node *node = cluster->nodes; node; node = node->next) {
 		if (kubernetes_pod_refusal(node)[0])
 			return kubernetes_pod_refusal(node);
-		if (kubernetes_template_refusal(node)[0])
-			return kubernetes_template_refusal(node);
+		if (find_template_refusal(node)[0])
+			return find_template_refusal(node);
 	}
 	return kube_find_refusal(&kubernetes_of(l)->objects, manifest_prefix(cluster, prefix));
 }

@@ -47,6 +47,11 @@ bool kube_is_refused_by_budget(const json_t *body)
 	return strcmp(record_text(cause, "reason"), "DisruptionBudget") == 0;
 }
 
+bool kube_has_second_budget(const json_t *body)
+{
+	return strstr(record_text(body, "message"), "more than one PodDisruptionBudget") != NULL;
+}
+
 static void on_response(void *ctx, const struct http_client_result *response)
 {
 	struct exchange *exchange = ctx;

@@ -52,6 +52,8 @@ void kube_api_send(struct kube_api *api, const struct kube_request *request);
 bool kube_status_is_transient(int status);
 /* Whether this body of a response says that a disruption budget has refused an eviction. */
 bool kube_is_refused_by_budget(const json_t *body);
+/* Whether it says that no eviction is possible, because several budgets select the pod. Its status is 500. */
+bool kube_has_second_budget(const json_t *body);
 /* The delay before the next attempt. */
 uint64_t kube_backoff_ms(int failures);
 

@@ -76,7 +76,12 @@ static int prepare_channel(struct launcher *l, struct managed_channel *channel, 
 	if (err != OK)
 		return err;
 	channel_configuration_digest(configuration, digest);
-	return kube_ensure(&k->objects, KUBE_STATEFUL_SET, manifest_channel_set(&k->options, channel, digest), why);
+	json_t *served = cluster_get_revision(channels_find_cluster(channel));
+	struct kubernetes_options options = k->options;
+
+	if (served)			/* a template that is still being tried would stop all channels at once */
+		options.templates = record_get(served, "template");
+	return kube_ensure(&k->objects, KUBE_STATEFUL_SET, manifest_channel_set(&options, channel, digest), why);
 }
 
 /* A lost machine confirms nothing. Should its process still run, that does no harm (CHANNEL-2). */

@@ -57,10 +57,6 @@ static const char *find_stop_obstacle(struct launcher *l, const struct node *nod
 
 	if (outage[0])
 		return outage;
-	if (kubernetes_template_refusal(node)[0])
-		return kubernetes_template_refusal(node);
-	if (state->process.is_outdated && !kubernetes_template_is_accepted(node))
-		return "its new pod template is being checked";
 	return control_now_ms() < state->stop_retry_ms ? state->stop_refusal : NULL;
 }
 
@@ -72,7 +68,12 @@ void kubernetes_observe_pod(struct launcher *l, struct node *node, const json_t 
 	process->is_evicted = process->running && kube_is_terminating(pod);
 	process->awaits_eviction = state->stop != STOP_NONE && state->is_stop_planned;
 	process->is_unready = process->running && !pod_has_condition(pod, "Ready");
-	process->is_outdated = process->running && !kubernetes_has_wanted_template(node, pod);
+	process->is_outdated = kubernetes_is_outdated(l, node, pod);
+	process->is_template_accepted = kubernetes_template_is_accepted(node);
+	process->has_other_image = kubernetes_has_other_image(l, node);
+	process->is_unplaced = pod_is_unschedulable(pod) && kubernetes_pod_has_bound_claim(l, node, pod);
+	process->is_stranded = process->is_unplaced && pod_is_stranded(pod) &&
+			       !kubernetes_of(l)->objects.caches[KUBE_POD].error[0];
 	const char *obstacle = process->running ? find_stop_obstacle(l, node) : NULL;
 
 	if (obstacle)

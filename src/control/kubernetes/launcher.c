@@ -56,6 +56,23 @@ static bool is_name_free(struct launcher *l, const struct control *control, cons
 	return true;
 }
 
+static bool has_clusters(struct launcher *l, char *why)
+{
+	static const enum kube_kind kinds[] = { KUBE_STATEFUL_SET, KUBE_CLAIM };
+	const char *name;
+	json_t *object;
+
+	for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+		json_object_foreach(kubernetes_of(l)->objects.caches[kinds[i]].objects, name, object) {
+			if (kube_is_terminating(object) || !record_get(object, "metadata.labels." LABEL_CLUSTER_ID))
+				continue;
+			snprintf(why, CONTROL_WHY_BYTES, "there is the %s %.200s", kube_kinds[kinds[i]].name, name);
+			return true;
+		}
+	}
+	return false;
+}
+
 static int find_highest_broker(struct launcher *l, const struct cluster *cluster)
 {
 	int64_t highest = 0, id;
@@ -196,6 +213,16 @@ static void update_metadata(struct kubernetes_launcher *k, const struct node *no
 		warn_if_refused(k, kube_replace(&k->objects, kind, changed, why), why);
 }
 
+static void note_machine(struct node *node, const json_t *pod)
+{
+	json_t *machine = record_get(pod, "spec.nodeName");
+
+	if (!machine || json_equal(machine, node_json_machine(node)))
+		return;
+	node_put_machine(node, json_copy(machine));
+	cluster_save(node->cluster);
+}
+
 /* A pod of an earlier release has no probe for being in sync, but a readiness gate. */
 static void maintain_node(struct launcher *l, struct node *node, node_predicate *is_in_sync)
 {
@@ -219,8 +246,10 @@ static void maintain_node(struct launcher *l, struct node *node, node_predicate 
 	warn_if_refused(k, kubernetes_unprotect_mounted_volume(l, node, why), why);
 	kubernetes_note_served_image(l, node);
 	kubernetes_measure_volume(node);
-	if (node->serving)
-		kubernetes_adopt_zone(l, node);
+	if (!node->serving)
+		return;
+	kubernetes_adopt_zone(l, node);
+	note_machine(node, pod);
 }
 
 static void maintain_cluster(struct launcher *l, struct cluster *cluster, node_predicate *is_in_sync)
@@ -255,6 +284,21 @@ void kubernetes_launcher_publish(struct launcher *l, json_t *credentials)
 	publish_credentials(&k->publish_timer);
 }
 
+static int save_state(struct launcher *l, const char *text, char *why)
+{
+	struct kubernetes_launcher *k = kubernetes_of(l);
+
+	if (strlen(text) <= MANIFEST_STATE_BYTES_MAX)
+		return kube_ensure(&k->objects, KUBE_SECRET, manifest_state(&k->options, text), why);
+	snprintf(why, CONTROL_WHY_BYTES, "it is too large for a Secret, and needs a bucket");
+	return E_LIMIT;
+}
+
+const char *kubernetes_launcher_namespace(const struct launcher *l)
+{
+	return ((const struct kubernetes_launcher *)l)->objects.api.namespace;
+}
+
 bool kubernetes_launcher_is_ready(const struct launcher *l)
 {
 	return kube_objects_are_listed(&((const struct kubernetes_launcher *)l)->objects);
@@ -282,8 +326,14 @@ struct launcher *kubernetes_launcher_open(struct loop_os *loop, const struct kub
 		.expand_volume = kubernetes_expand_volume,
 		.maintain = maintain_cluster,
 		.is_name_free = is_name_free,
+		.has_clusters = has_clusters,
+		.save_state = save_state,
 		.find_highest_broker = find_highest_broker,
 		.find_refusal = kubernetes_find_refusal,
+		.build_revision = kubernetes_build_revision,
+		.find_revision = kubernetes_find_revision,
+		.delete_volume = kubernetes_delete_volume,
+		.maintain_store = kubernetes_maintain_store,
 	};
 	json_t *access = kubeconfig_load(options->kubeconfig, why);
 
@@ -299,6 +349,8 @@ struct launcher *kubernetes_launcher_open(struct loop_os *loop, const struct kub
 					 .timeout_factor = TIMEOUT_FACTOR, .freeze_grace_ms = FREEZE_GRACE_MS };
 	k->launcher.has_zones = options->zone_label != NULL;
 	k->launcher.expansion_interval_s = EXPANSION_INTERVAL_S;
+	k->launcher.values_digest = k->values_digest;
+	kubernetes_digest_values(options, k->values_digest);
 	k->options = *options;
 	k->loop = loop_os_port(loop);
 	k->objects.api = (struct kube_api){ .http = http_client_pool_new(loop), .access = access,

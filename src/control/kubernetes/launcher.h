@@ -3,8 +3,6 @@
  *
  * manifests.h lists the objects. It adds these members to the record of a node:
  *   volume            the number of its current claim
- *   servedImage       the image with which it last served
- *   untriedImage      a flag: it has been given another, so its failures say nothing about its volume
  *   publicAddresses   "host:port" by public port number, and publicHost, once its public Service has an address
  *   privateHost       what it advertises to clients of the same network, if it has a load balancer for them
  */
@@ -30,6 +28,7 @@ struct kubernetes_options {		/* the members must outlive the launcher */
 	int user_id;			/* of pods; 0: the platform assigns one */
 	bool expands_offline;		/* a volume grows only while no pod has it */
 	bool keeps_unconfirmed_pods;	/* no pod is removed by force */
+	bool has_chart_store;		/* the state store may be the chart's StatefulSet (store_volumes.c) */
 	json_t *pod_spec;		/* merged into each pod's spec; may be NULL */
 	json_t *templates;		/* templates.h; may be NULL */
 	json_t *key_classes;		/* struct launcher */
@@ -46,6 +45,7 @@ struct kubernetes_options {		/* the members must outlive the launcher */
 /* NULL: why has the reason. The launcher may be used once kubernetes_launcher_is_ready(). */
 struct launcher *kubernetes_launcher_open(struct loop_os *loop, const struct kubernetes_options *options, char *why);
 bool kubernetes_launcher_is_ready(const struct launcher *l);
+const char *kubernetes_launcher_namespace(const struct launcher *l);
 /* Keeps this object of strings, which it takes over, in the Secret INSTALLATION-credentials. */
 void kubernetes_launcher_publish(struct launcher *l, json_t *credentials);
 

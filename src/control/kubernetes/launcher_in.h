@@ -14,7 +14,8 @@ struct kubernetes_launcher {
 	struct launcher launcher;	/* first member */
 	struct kubernetes_options options;
 	struct kube_objects objects;
-	char identity[160];
+	char identity[160], values_digest[MANIFEST_DIGEST_BYTES];
+	struct store_watch *store;	/* kept by store_volumes.c; may be NULL */
 	struct loop *loop;
 	struct loop_timer publish_timer;
 	json_t *credentials;
@@ -64,10 +65,22 @@ static inline struct kubernetes_launcher *kubernetes_of(struct launcher *l)
 /* pods.c */
 json_t *kubernetes_find_pod(struct launcher *l, const struct node *node);
 void kubernetes_adopt_pod(struct launcher *l, struct node *node);
-void kubernetes_note_served_image(struct launcher *l, struct node *node);
 int kubernetes_start(struct launcher *l, struct node *node, char *why);
 void kubernetes_stop(struct launcher *l, struct node *node, bool force);
 void kubernetes_poll(struct launcher *l, struct node *node, struct node_process *ret);
+
+/* revisions.c */
+void kubernetes_digest_values(const struct kubernetes_options *options, char ret[MANIFEST_DIGEST_BYTES]);
+json_t *kubernetes_build_revision(struct launcher *l, const struct cluster *cluster);
+json_t *kubernetes_find_revision(struct launcher *l, const struct cluster *cluster);
+bool kubernetes_is_outdated(struct launcher *l, const struct node *node, const json_t *pod);
+bool kubernetes_has_other_image(struct launcher *l, const struct node *node);
+void kubernetes_note_served_image(struct launcher *l, struct node *node);
+/* A new manifest for node->start. set: the existing one, or NULL. */
+json_t *kubernetes_build_stateful_set(struct launcher *l, const json_t *set, struct node *node);
+
+/* store_volumes.c */
+void kubernetes_maintain_store(struct launcher *l, const struct control *control);
 
 /* eviction.c */
 int kubernetes_ensure_budget(struct launcher *l, const struct cluster *cluster, enum node_kind kind, char *why);
@@ -85,8 +98,7 @@ void kubernetes_inquire(struct launcher *l, struct node *node);
 /* Whether it has what the operator's templates add now. */
 bool kubernetes_has_wanted_template(const struct node *node, const json_t *pod_or_template);
 bool kubernetes_template_is_accepted(const struct node *node);
-/* These two return the API server's words, or "". */
-const char *kubernetes_template_refusal(const struct node *node);
+/* The API server's words, or "". */
 const char *kubernetes_pod_refusal(const struct node *node);
 const char *kubernetes_find_refusal(struct launcher *l, const struct cluster *cluster);
 
@@ -107,6 +119,11 @@ int kubernetes_unprotect_mounted_volume(struct launcher *l, const struct node *n
 int kubernetes_create_volume(struct launcher *l, struct node *node, char *why);
 /* Gives a node whose pod has never been scheduled its next claim, and deletes the old one unless that is bound. */
 int kubernetes_exchange_unused_claim(struct launcher *l, struct node *node, char *why);
+int kubernetes_delete_volume(struct launcher *l, const struct node *node, int64_t volume, char *why);
+/* Whether the node's pod, which may be NULL, has the node's current claim, and that has a volume. */
+bool kubernetes_pod_has_bound_claim(struct launcher *l, const struct node *node, const json_t *pod);
+/* Before a start: takes the stranded volume again, if its machine has come back and has got the pod. */
+void kubernetes_return_to_stranded_volume(struct launcher *l, struct node *node);
 int64_t kubernetes_volume_gib(struct launcher *l, const struct node *node);
 int kubernetes_expand_volume(struct launcher *l, struct node *node, char *why);
 

@@ -329,6 +329,16 @@ json_t *manifest_credentials(const struct kubernetes_options *options, json_t *v
 	return build_object(KUBE_SECRET, name, (struct owner){ .options = options }, NULL, data);
 }
 
+json_t *manifest_state(const struct kubernetes_options *options, const char *text)
+{
+	char name[MANIFEST_NAME_BYTES];
+	json_t *data = json_object();
+
+	add_secret_value(data, "state", text);
+	snprintf(name, sizeof name, "%s-state", options->installation);
+	return build_object(KUBE_SECRET, name, (struct owner){ .options = options }, NULL, data);
+}
+
 /* maxUnavailable would not count a node that is stopped, because its StatefulSet then has no replica. */
 json_t *manifest_budget(const struct kubernetes_options *options, const struct cluster *cluster, enum node_kind kind,
 			bool is_closed)

@@ -29,6 +29,7 @@
 
 #define MANIFEST_NAME_BYTES 96
 #define MANIFEST_DIGEST_BYTES 17
+#define MANIFEST_STATE_BYTES_MAX (750u << 10)	/* in base64, that fits into a Secret */
 
 enum service_kind { SERVICE_INTERNAL, SERVICE_PRIVATE, SERVICE_PUBLIC };
 
@@ -53,6 +54,8 @@ json_t *manifest_budget(const struct kubernetes_options *options, const struct c
 			bool is_closed);
 /* The Secret INSTALLATION-credentials, from an object of strings. */
 json_t *manifest_credentials(const struct kubernetes_options *options, json_t *values);
+/* The Secret INSTALLATION-state, with a backup of the control plane's state. */
+json_t *manifest_state(const struct kubernetes_options *options, const char *text);
 
 /* These three are for a channel of a cluster that exists. files: their contents by their names. */
 struct managed_channel;

@@ -14,7 +14,7 @@
 #define IN_FLIGHT_MAX 8
 #define WRITE_TIMEOUT_S 30
 #define CACHE_DELAY_MS 5000		/* for a write to show in the cache; then it is repeated */
-#define FORGET_MS 30000
+#define FORGET_MS 90000			/* longer than the pause between two refused evictions */
 #define NAME_BYTES 256
 
 /* The last request about one object. */
@@ -132,10 +132,15 @@ static void on_written(void *ctx, int status, json_t *body, const char *error)
 	write->objects->in_flight--;
 	write->failures = succeeded ? 0 : write->failures + 1;
 	write->retry_ms = control_now_ms() + (succeeded ? CACHE_DELAY_MS : kube_backoff_ms(write->failures));
-	write->err = kube_status_is_transient(status) && !kube_is_refused_by_budget(body) ? E_AGAIN : E_IO;
+	bool is_transient = kube_status_is_transient(status) && !kube_has_second_budget(body);
+
+	write->err = is_transient && !kube_is_refused_by_budget(body) ? E_AGAIN : E_IO;
 	if (succeeded)
 		write->refusal[0] = 0;
-	else if (!kube_status_is_transient(status))
+	else if (kube_has_second_budget(body))
+		snprintf(write->refusal, sizeof write->refusal, "pod %.100s has a second PodDisruptionBudget, so it "
+			 "cannot be evicted; delete the budget that is not Moldau's", write->name);
+	else if (!is_transient)
 		snprintf(write->refusal, sizeof write->refusal, "%s", record_text(body, "message"));
 	snprintf(write->error, sizeof write->error, "%s",
 		 exists ? "it exists without this installation's labels" : error);

@@ -91,6 +91,36 @@ void pod_describe_wait(const json_t *pod, char *ret)
 		snprintf(ret, CONTROL_WHY_BYTES, "pod %s is starting", name);
 }
 
+bool pod_is_unschedulable(const json_t *pod)
+{
+	const json_t *scheduled = find_entry(record_get(pod, "status.conditions"), "type", "PodScheduled");
+
+	return strcmp(record_text(scheduled, "status"), "False") == 0 && !record_get(pod, "spec.nodeName") &&
+	       !record_get(pod, "metadata.deletionTimestamp");
+}
+
+/*
+ * The control plane may not list machines, so it goes by the scheduler's words. The scheduler looks at a volume only
+ * for machines that have the zone and the room. Some releases consider only the machine of a local volume.
+ */
+bool pod_is_stranded(const json_t *pod)
+{
+	static const char *const signs[] = {
+		"volume node affinity conflict",
+		"didn't match PersistentVolume's node affinity",
+		"didn't satisfy plugin(s) [VolumeBinding]",
+		"filtered out by the prefilter result",
+		"nodeinfo not found",
+		"available: 1 node(s) had untolerated taint {node.kubernetes.io/unreachable: }.",
+	};
+	const json_t *scheduled = find_entry(record_get(pod, "status.conditions"), "type", "PodScheduled");
+
+	for (size_t i = 0; i < sizeof signs / sizeof signs[0]; i++)
+		if (strstr(record_text(scheduled, "message"), signs[i]))
+			return pod_is_unschedulable(pod);
+	return false;
+}
+
 bool pod_has_condition(const json_t *pod, const char *type)
 {
 	const json_t *condition = find_entry(record_get(pod, "status.conditions"), "type", type);

@@ -18,6 +18,10 @@ void pod_describe_exit(const json_t *pod, struct node_process *ret);
 int pod_last_exit_status(const json_t *pod);
 /* Why the container does not run; ret has CONTROL_WHY_BYTES. */
 void pod_describe_wait(const json_t *pod, char *ret);
+/* Whether the scheduler has found no machine for it. */
+bool pod_is_unschedulable(const json_t *pod);
+/* Whether that is because its volume is bound to a machine that does not take it. */
+bool pod_is_stranded(const json_t *pod);
 /* A claim has its conditions in the same form. */
 bool pod_has_condition(const json_t *pod, const char *type);
 

@@ -9,8 +9,6 @@
  *         counts on the node: a broker's registration, and with it its lease, has ended; a quorum node does not
  *         respond. The replacement has the same ReadWriteOnce claim, so it starts only after the volume has left the
  *         old machine.
- * KUBE-3  A node gives up an image that works only in a restart that a user has asked for, or for a changed
- *         template.
  */
 #include "control/kubernetes/launcher_in.h"
 
@@ -224,51 +222,6 @@ static int adopt_next_run(struct launcher *l, struct node *node, char *why)
 	return E_AGAIN;
 }
 
-static const char *find_template_image(const json_t *set)
-{
-	return record_text(json_array_get(record_get(set, "spec.template.spec.containers"), 0), "image");
-}
-
-/* The pod's own image may have been rewritten by an admission webhook. */
-void kubernetes_note_served_image(struct launcher *l, struct node *node)
-{
-	char name[MANIFEST_NAME_BYTES];
-	const json_t *set = kube_find(&kubernetes_of(l)->objects, KUBE_STATEFUL_SET, manifest_name(node, "", name));
-	const char *image = find_template_image(set);
-
-	if (!node->serving || !image[0] || strcmp(node_get_served_image(node), image) == 0 ||
-	    !is_made_from(kubernetes_find_pod(l, node), set))
-		return;
-	node_put_served_image(node, json_string(image));
-	node_mark_untried_image(node, false);
-	cluster_save(node->cluster);
-}
-
-/*
- * KUBE-3. Its arguments stay too, because those of this release may mean nothing to its image. An image with which it
- * has never served is not kept, so that a failed upgrade ends when the installation is rolled back.
- */
-static bool keeps_image(const struct kubernetes_options *options, const json_t *set, const struct node *node)
-{
-	const char *image = find_template_image(set), *served = node_get_served_image(node);
-
-	return set && !node_get_stale(node) && strcmp(image, options->image) != 0 &&
-	       (!served[0] || strcmp(image, served) == 0);
-}
-
-static json_t *build_stateful_set(const struct kubernetes_options *options, const json_t *set, struct node *node)
-{
-	const char *served = node_get_served_image(node);
-
-	/* A changed template may be what lets the pod be admitted. A refused one must not keep the node down. */
-	if (set && !node_get_stale(node) && kubernetes_template_refusal(node)[0])
-		return manifest_kept_stateful_set(set, node);
-	if (keeps_image(options, set, node) && kubernetes_has_wanted_template(node, record_get(set, "spec.template")))
-		return manifest_kept_stateful_set(set, node);
-	node_mark_untried_image(node, served[0] && strcmp(served, options->image) != 0);
-	return manifest_stateful_set(options, node);
-}
-
 int kubernetes_start(struct launcher *l, struct node *node, char *why)
 {
 	struct kubernetes_launcher *k = kubernetes_of(l);
@@ -285,18 +238,20 @@ int kubernetes_start(struct launcher *l, struct node *node, char *why)
 	}
 	state->stop = STOP_NONE;
 	state->process = (struct node_process){ .exit = "is not running" };
-	if (set && record_int(set, "spec.replicas") == 0 && node_get_stale(node) &&
+	if (set && record_int(set, "spec.replicas") == 0 && node->start.takes_change &&
 	    kubernetes_volume_awaits_detachment(l, node)) {
 		snprintf(why, CONTROL_WHY_BYTES, "its volume is being expanded");
 		return E_AGAIN;
 	}
-	int err = kubernetes_ensure_access(l, node, !set || node_get_stale(node), why);
+	kubernetes_return_to_stranded_volume(l, node);
+	/* A node that starts as before has these objects, and new labels that are refused must not keep it down. */
+	int err = !set || node->start.takes_change ? kubernetes_ensure_access(l, node, true, why) : OK;
 
 	if (err == OK && !set)		/* a budget that counts fewer nodes would allow a second eviction */
 		err = kubernetes_ensure_budget(l, node->cluster, node->kind, why);
 	if (err == OK)
 		err = kubernetes_give_up_other_zone_if_due(l, node, why);
 	if (err == OK)
-		err = kube_ensure(&k->objects, KUBE_STATEFUL_SET, build_stateful_set(&k->options, set, node), why);
+		err = kube_ensure(&k->objects, KUBE_STATEFUL_SET, kubernetes_build_stateful_set(l, set, node), why);
 	return err == OK ? adopt_next_run(l, node, why) : err;
 }

@@ -17,6 +17,8 @@ static const struct metadata_member {
 
 #define METADATA_MEMBERS_N (sizeof metadata_members / sizeof metadata_members[0])
 
+static const char *const own_volumes[] = { "data", "run", "tls", "tiered-storage", NULL };
+
 /* The list ends with NULL. */
 static bool is_one_of(const char *text, const char *const *list)
 {
@@ -228,6 +230,48 @@ const char *templates_storage_class(const json_t *templates, const struct cluste
 	return name[0] ? name : NULL;
 }
 
+json_t *templates_select(const json_t *templates, const struct cluster *cluster)
+{
+	json_t *selected = templates ? json_copy((json_t *)templates) : json_object();
+	const json_t *own = find_layer(templates, cluster, 1);
+
+	json_object_del(selected, "clusters");
+	if (own)
+		json_object_set_new(selected, "clusters", json_pack("{s:O}", cluster->name, own));
+	return selected;
+}
+
+static void remove_own_keys(json_t *values)
+{
+	const char *key;
+	json_t *value;
+	void *next;
+
+	json_object_foreach_safe(values, next, key, value)
+		if (strncmp(key, "moldau/", strlen("moldau/")) == 0)
+			json_object_del(values, key);
+}
+
+/* What differs between the nodes of a kind is left out. The rest of Moldau's own does no harm when it is merged. */
+json_t *templates_extract(const json_t *pod_template, const char *zone_label)
+{
+	if (!record_get(pod_template, "metadata.annotations." ANNOTATION_CUSTOM))
+		return json_object();
+	json_t *template = json_deep_copy(pod_template), *spec = record_get(template, "spec");
+	json_t *container = json_array_get(record_get(spec, "containers"), 0), *volumes = record_get(spec, "volumes");
+
+	remove_own_keys(record_get(template, "metadata.labels"));
+	remove_own_keys(record_get(template, "metadata.annotations"));
+	json_object_del(container, "image");
+	json_object_del(container, "args");
+	if (zone_label)
+		json_object_del(record_get(spec, "nodeSelector"), zone_label);
+	for (size_t i = json_array_size(volumes); i-- > 0;)
+		if (is_one_of(record_text(json_array_get(volumes, i), "name"), own_volumes))
+			json_array_remove(volumes, i);
+	return template;
+}
+
 /* ---- checking: each function returns what is wrong with its argument, or NULL ---- */
 
 /* The launcher finds its objects by these labels, and compares them by these annotations. */
@@ -292,7 +336,6 @@ static bool is_missing_or_list(const json_t *value)
 /* Another image would bypass KUBE-3, and another data volume would leave the node's records behind. */
 static const char *check_pod_spec(json_t *spec)
 {
-	static const char *const volumes[] = { "data", "run", "tls", "tiered-storage", NULL };
 	const json_t *container = find_entry(record_get(spec, "containers"), "name", CONTAINER_NAME);
 
 	if (!is_missing_or_list(record_get(spec, "containers")) || !is_missing_or_list(record_get(spec, "volumes")) ||
@@ -304,7 +347,7 @@ static const char *check_pod_spec(json_t *spec)
 		return "the image, command and args of the container " CONTAINER_NAME " cannot be changed";
 	if (find_entry(record_get(container, "volumeMounts"), "mountPath", POD_VOLUME_PATH))
 		return "the mount at " POD_VOLUME_PATH " cannot be changed";
-	for (const char *const *name = volumes; *name; name++)
+	for (const char *const *name = own_volumes; *name; name++)
 		if (find_entry(record_get(spec, "volumes"), "name", *name))
 			return "the volumes data, run, tls and tiered-storage are Moldau's own";
 	return NULL;

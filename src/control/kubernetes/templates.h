@@ -25,6 +25,10 @@ bool templates_check(const json_t *templates, char *why);
 void templates_merge(json_t *object, const json_t *patch);
 void templates_apply_to_pod(const json_t *templates, const struct node *node, json_t *pod_template);
 void templates_apply_to_channel(const json_t *templates, const struct cluster *cluster, json_t *pod_template);
+/* A new object that shares its members: the templates that apply to this cluster. */
+json_t *templates_select(const json_t *templates, const struct cluster *cluster);
+/* A new template that gives a node's pod what templates have added to this one. zone_label may be NULL. */
+json_t *templates_extract(const json_t *pod_template, const char *zone_label);
 /* A new string, the value of ANNOTATION_CUSTOM, or NULL. */
 json_t *templates_digest(const json_t *templates, const struct node *node);
 

@@ -1,7 +1,8 @@
 /*
  * volumes.c - the claims of the Kubernetes launcher.
  *
- * A node's claims are numbered. Healing makes the next one and leaves the old one until the node is deleted.
+ * A node's claims are numbered. Healing makes the next one and leaves the old one until the node is deleted, or,
+ * if its machine is gone, until the next one is filled.
  */
 #include "control/kubernetes/launcher_in.h"
 
@@ -141,6 +142,38 @@ int kubernetes_exchange_unused_claim(struct launcher *l, struct node *node, char
 		kube_delete(&kubernetes_of(l)->objects, KUBE_CLAIM, record_text(old, "metadata.name"),
 			    KUBE_DEFAULT_GRACE, why);
 	return err;
+}
+
+int kubernetes_delete_volume(struct launcher *l, const struct node *node, int64_t volume, char *why)
+{
+	struct kube_objects *objects = &kubernetes_of(l)->objects;
+	char name[MANIFEST_NAME_BYTES];
+	int err = kube_set_finalizer(objects, KUBE_CLAIM, manifest_claim_name(node, volume, name), FINALIZER_STOPPED,
+				     false, why);
+
+	return err == OK ? kube_delete(objects, KUBE_CLAIM, name, KUBE_DEFAULT_GRACE, why) : err;
+}
+
+bool kubernetes_pod_has_bound_claim(struct launcher *l, const struct node *node, const json_t *pod)
+{
+	int64_t volume = node_get_volume(node);
+
+	return find_mounted_volume(node, record_get(pod, "spec")) == volume &&
+	       record_get(find_claim(l, node, volume), "spec.volumeName");
+}
+
+/* The node may be in sync on it by now. A pod is deleted only as it was seen, so none slips through. */
+void kubernetes_return_to_stranded_volume(struct launcher *l, struct node *node)
+{
+	const json_t *pod = kubernetes_find_pod(l, node);
+	int64_t old = node_get_stranded_volume(node);
+
+	if (old == 0 || old == node_get_volume(node) || kube_is_terminating(pod) || !record_get(pod, "spec.nodeName"))
+		return;
+	if (find_mounted_volume(node, record_get(pod, "spec")) != old)
+		return;
+	use_volume(node, old);
+	node_mark_volume_served(node, true);
 }
 
 int64_t kubernetes_volume_gib(struct launcher *l, const struct node *node)

@@ -35,6 +35,7 @@ struct launcher {
 	bool expands_offline;		/* a volume grows between stop() and start(), once prepare_node() has asked */
 	const json_t *key_classes;	/* storage classes by the KMS key that they encrypt with; NULL: it has none */
 	bool has_zones;			/* a node's zone decides where it runs, and zones fail on their own */
+	const char *values_digest;	/* of all that the operator has set for revisions; NULL: it has none */
 	uint32_t expansion_interval_s;	/* that may have to pass before a volume can grow again */
 	uint32_t timeout_factor;	/* for the timeouts of steps and of probes */
 	uint32_t freeze_grace_ms;	/* added to the time after which a broker counts as frozen */
@@ -47,6 +48,8 @@ struct launcher_calls {
 	int (*allocate)(struct launcher *l, struct cluster *cluster, char *why);
 	/* False: a cluster of this name has nodes or data here, although the state does not know it; why says where. */
 	bool (*is_name_free)(struct launcher *l, const struct control *control, const char *name, char *why);
+	/* Whether any cluster has nodes or data here; why says where. */
+	bool (*has_clusters)(struct launcher *l, char *why);
 	/* The highest id of a broker of the cluster that has a volume, whether the record has that broker or not. */
 	int (*find_highest_broker)(struct launcher *l, const struct cluster *cluster);
 	/* Deletes the volumes of a cluster whose nodes have stopped, and whatever else it has. */
@@ -90,6 +93,16 @@ struct launcher_calls {
 	int (*prepare_node)(struct launcher *l, struct node *node, char *why);
 	/* What the platform refuses to do for the cluster, in its own words, or NULL. */
 	const char *(*find_refusal)(struct launcher *l, const struct cluster *cluster);
+	/* Both or neither; see operations/revision.h. New objects, which may share their members: the revision that the
+	 * operator wants, and as much as can be told of the one that the nodes have. */
+	json_t *(*build_revision)(struct launcher *l, const struct cluster *cluster);
+	json_t *(*find_revision)(struct launcher *l, const struct cluster *cluster);
+	/* For a launcher whose nodes can be stranded: deletes the volume of this number, which was set aside. */
+	int (*delete_volume)(struct launcher *l, const struct node *node, int64_t volume, char *why);
+	/* Called in each pass: looks after the nodes of the control plane's own store. */
+	void (*maintain_store)(struct launcher *l, const struct control *control);
+	/* Keeps this text, a backup of the state, where it outlives the store. E_LIMIT: it is too large. */
+	int (*save_state)(struct launcher *l, const char *text, char *why);
 	/* Called once a second for a cluster that is being created or is active. */
 	void (*maintain)(struct launcher *l, struct cluster *cluster, node_predicate *is_in_sync);
 };

@@ -243,6 +243,7 @@ struct launcher *local_launcher_open(const struct local_options *options)
 		.volume_used_bytes = local_volume_used_bytes,
 		.is_port_free = local_is_port_free,
 		.is_name_free = local_is_name_free,
+		.has_clusters = local_has_clusters,
 		.open_cluster = local_find_directory,
 		.find_highest_broker = local_find_highest_broker,
 		.shared_free_bytes = local_shared_free_bytes,

@@ -95,6 +95,20 @@ bool local_is_name_free(struct launcher *l, const struct control *control, const
 	return findings.foreign_volumes + findings.processes == 0;
 }
 
+static void inspect_cluster(const char *directory, struct findings *findings)
+{
+	visit_entries(directory, "volumes", inspect_volume, findings);
+}
+
+bool local_has_clusters(struct launcher *l, char *why)
+{
+	struct findings findings = { .kafka_id = "" };
+
+	visit_entries(((const struct local_launcher *)l)->options.directory, "clusters", inspect_cluster, &findings);
+	snprintf(why, CONTROL_WHY_BYTES, "there is the volume %.400s", findings.foreign);
+	return findings.foreign_volumes > 0;
+}
+
 void local_find_directory(struct launcher *l, struct cluster *cluster)
 {
 	struct findings findings = { .kafka_id = cluster_get_kafka_cluster_id(cluster) };

@@ -66,6 +66,7 @@ int local_check_ports(const struct node *node, char *why) MUST_CHECK;
 const char *local_cluster_directory(const struct launcher *l, const struct cluster *cluster,
 				    char ret[LOCAL_PATH_BYTES]);
 bool local_is_name_free(struct launcher *l, const struct control *control, const char *name, char *why);
+bool local_has_clusters(struct launcher *l, char *why);
 void local_find_directory(struct launcher *l, struct cluster *cluster);
 int local_find_highest_broker(struct launcher *l, const struct cluster *cluster);
 /* E_FOREIGN: it has the data of another cluster. */

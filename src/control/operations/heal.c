@@ -13,8 +13,10 @@
 #include "control/monitor.h"
 #include "control/operations/cut_off.h"
 #include "control/operations/disks.h"
+#include "control/operations/lost_machine.h"
 #include "control/operations/plan.h"
 #include "control/operations/readiness.h"
+#include "control/operations/trial.h"
 #include "control/operations/update.h"
 #include "control/store/records.h"
 #include "os/log_os.h"
@@ -121,8 +123,9 @@ static struct volume_facts gather_volume_facts(const struct operation *op)
 		.state = launcher->calls->volume_state(launcher, node),
 		.has_served = node_get_volume_served(node),
 		.failed_starts = node->failed_starts,
-		.has_new_settings = update_is_trying_node(node) || node_get_untried_image(node),
+		.has_new_settings = update_is_trying_node(node) || node->process.has_other_image,
 		.has_bad_disk = disks_is_cause(op) && node->stop_requested,
+		.is_stranded = lost_machine_may_replace(node),
 		.has_majority = node->kind == NODE_BROKER ? meta != NULL : monitor_has_majority(op->cluster, node),
 		.another_is_filling = is_another_filling(op),
 	};
@@ -228,8 +231,12 @@ static enum step_result back_off(struct operation *op)
 	return step_elapsed_ms(op) >= delay_ms && !needs_previous_epoch(op) ? STEP_DONE : STEP_WAIT;
 }
 
-static const char *why_replaced(const struct operation *op, enum volume_state state)
+static const char *why_replaced(const struct operation *op, const struct volume_facts *facts)
 {
+	enum volume_state state = facts->state;
+
+	if (facts->is_stranded)
+		return "the machine of the old one is gone";
 	if (disks_is_cause(op))
 		return "the old one is on a bad disk";
 	if (state == VOLUME_FORMATTED)
@@ -245,7 +252,8 @@ static enum step_result replace_volume(struct operation *op, const struct volume
 {
 	enum volume_state state = facts->state;
 	struct launcher *launcher = op->cluster->control->launcher;
-	const char *reason = why_replaced(op, state);
+	const char *reason = why_replaced(op, facts);
+	int64_t old = node_get_volume(op->node);
 	bool has_data = state == VOLUME_FORMATTED || state == VOLUME_TERMINATING || state == VOLUME_RETAINED;
 	char why[CONTROL_WHY_BYTES];
 
@@ -261,6 +269,9 @@ static enum step_result replace_volume(struct operation *op, const struct volume
 	op->node->failed_starts = 0;
 	if (disks_is_cause(op))
 		disks_note_replaced(op->node);
+	if (facts->is_stranded)
+		node_put_stranded_volume(op->node, json_integer(old));
+	op->node->stranded_ms = 0;
 	node_drop_volume_served(op->node);
 	cluster_save(op->cluster);
 	operation_put_storage_reused(op, json_false());
@@ -310,18 +321,29 @@ static enum step_result attach_volume(struct operation *op)
 	return STEP_DONE;
 }
 
-static enum step_result start_node(struct operation *op)
+static bool needs_other_volume(const struct operation *op)
 {
 	struct launcher *launcher = op->cluster->control->launcher;
 	enum volume_state state = launcher->calls->volume_state(launcher, op->node);
+
+	if (state == VOLUME_MISSING || state == VOLUME_UNUSABLE || state == VOLUME_RETAINED)
+		return true;
+	if (!lost_machine_may_replace(op->node))
+		return false;
+	struct volume_facts facts = gather_volume_facts(op);
+
+	return plan_volume(&facts) == PLAN_NEW_VOLUME;
+}
+
+static enum step_result start_node(struct operation *op)
+{
 	char why[CONTROL_WHY_BYTES];
 
-	if (!op->node->process.running &&
-	    (state == VOLUME_MISSING || state == VOLUME_UNUSABLE || state == VOLUME_RETAINED)) {
+	if (!op->node->process.running && needs_other_volume(op)) {
 		operation_return_to_step(op, "ATTACH_VOLUME");
 		return STEP_WAIT;
 	}
-	int err = op->node->process.running ? OK : monitor_start_node(op->node, why);
+	int err = op->node->process.running ? OK : trial_start_node(op->node, why);
 
 	if (err == OK) {
 		step_set_detail(op, "same id and address, %s", node_get_address(op->node));

@@ -9,6 +9,7 @@
 #include "control/monitor.h"
 #include "control/operations/plan.h"
 #include "control/operations/restore.h"
+#include "control/operations/trial.h"
 #include "control/operations/update.h"
 #include "control/store/record.h"
 #include "control/store/store.h"
@@ -89,7 +90,7 @@ enum step_result lifecycle_ensure_node_runs(struct operation *op, struct node *n
 		err = launcher->calls->create_volume(launcher, node, why);
 	}
 	if (err == OK)
-		err = monitor_start_node(node, why);
+		err = trial_start_node(node, why);
 	else if (err == E_AGAIN)
 		snprintf(node->obstacle, sizeof node->obstacle, "%s", why);
 	if (err == OK || err == E_AGAIN)
@@ -157,7 +158,7 @@ static enum step_result restart_nodes(struct operation *op)
 
 	for (struct node *node = op->cluster->nodes; node; node = node->next)
 		if (!node->process.running && launcher->calls->volume_state(launcher, node) == VOLUME_FORMATTED &&
-		    monitor_start_node(node, why) != OK)
+		    trial_start_node(node, why) != OK)
 			step_set_detail(op, "%s: %s", node->name, why);
 	return STEP_DONE;
 }

@@ -46,7 +46,6 @@ static const struct operation_type *const types[] = {
 	&operation_update_backup,
 	&operation_restore_backup,
 	&operation_grow_volumes,
-	&operation_update_pod_template,
 	&operation_create_channel,
 	&operation_update_channel,
 	&operation_delete_channel,
@@ -130,8 +129,15 @@ static const char *get_stored_name(const struct operation_type *type)
 
 int operation_load(struct cluster *cluster, json_t *record)
 {
+	const char *name = operation_record_get_type(record);
+
+	/* It shares its stored name with RESTORE_SETTINGS, and release 0.6.0 has stored it under its own. */
+	if (json_object_get(record, "valuesDigest") || strcmp(name, operation_update_pod_template.name) == 0) {
+		insert_operation(cluster, &operation_update_pod_template, record)->is_resumed = true;
+		return OK;
+	}
 	for (size_t i = 0; i < sizeof types / sizeof types[0]; i++)
-		if (strcmp(get_stored_name(types[i]), operation_record_get_type(record)) == 0) {
+		if (strcmp(get_stored_name(types[i]), name) == 0) {
 			insert_operation(cluster, types[i], record)->is_resumed = true;
 			return OK;
 		}

@@ -35,6 +35,8 @@ struct operation {
 	uint64_t progress_ms;		/* when the current step last made progress */
 	int64_t progress;		/* see step_note_progress() */
 	uint64_t blocked_ms;		/* since when it has waited for the store, or 0 */
+	uint64_t trial_ms;		/* kept by trial.c: since when the tried node has not served, or 0 */
+	bool is_trial_untouched;	/* that node has certainly not been started with the change */
 	void *state;			/* of the current step, in this process; may be NULL */
 	void (*release_state)(void *state);
 	uint64_t revision;		/* of the store, which must be durable before the current step is called */
@@ -53,7 +55,7 @@ struct step {
 
 struct operation_type {
 	const char *name;		/* MSK's operationType */
-	const char *stored_name;	/* `type` in the record, if another type has the same name; else NULL */
+	const char *stored_name;	/* `type` in the record, if that is not the name; else NULL */
 	const char *state_prefix;	/* operationState is this, '_' and the status */
 	const char *cluster_state;	/* shown in place of ACTIVE while it runs; NULL: none */
 	const struct step *steps;	/* ends with a row without a name */

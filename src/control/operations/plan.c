@@ -12,6 +12,7 @@
 #define BACKOFF_MAX_MS UINT64_C(30000)
 #define BACKOFF_NEEDED_MAX_MS UINT64_C(3000)
 #define NAMES_MAX 8
+#define MACHINES_PER_LOSS 5
 
 static bool has_live_leader(const struct meta *meta, const struct meta_part *part)
 {
@@ -102,6 +103,9 @@ const char *plan_doubt_metadata(const struct meta *meta, const struct node *node
 
 static bool is_volume_suspect(const struct volume_facts *facts)
 {
+	if (facts->is_stranded)
+		return true;
+
 	/* A node that has never served on this volume would fail on the next one too (HEAL-3). */
 	if (!facts->has_served)
 		return false;
@@ -169,6 +173,11 @@ enum disk_plan plan_disk(const struct meta *meta, int32_t broker_id, bool replac
 	if (replicas.needed + replicas.not_elsewhere > 0)
 		return PLAN_DISK_NEEDED;
 	return replaced_lately ? PLAN_DISK_REPLACED_BEFORE : PLAN_DISK_REPLACE;
+}
+
+bool plan_are_many_machines(size_t missing, size_t all)
+{
+	return missing > 1 && missing * MACHINES_PER_LOSS > all;
 }
 
 uint64_t plan_backoff_ms(int failures, bool is_needed)

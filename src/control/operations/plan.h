@@ -43,6 +43,7 @@ struct volume_facts {
 	bool has_new_settings;
 	bool is_back;			/* its launcher has restarted the broker, and it is registered */
 	bool has_bad_disk;		/* the healing began with PLAN_DISK_REPLACE */
+	bool is_stranded;		/* lost_machine_may_replace() */
 	bool has_majority;		/* of the quorum, without this node; for a broker the metadata is known too */
 	bool another_is_filling;
 	int partitions_not_elsewhere;	/* 0 for a quorum node */
@@ -71,6 +72,8 @@ int plan_name_offline(const struct meta *meta, int32_t above_id, char ret[PLAN_N
 const char *plan_doubt_metadata(const struct meta *meta, const struct node *node, uint64_t now_ms);
 enum volume_plan plan_volume(const struct volume_facts *facts);
 enum disk_plan plan_disk(const struct meta *meta, int32_t broker_id, bool replaced_lately);
+/* LOST-3 of lost_machine.h. */
+bool plan_are_many_machines(size_t missing, size_t all);
 /* The delay before a node is started after its n-th failure in a row. is_needed: clients are waiting for it. */
 uint64_t plan_backoff_ms(int failures, bool is_needed);
 

@@ -18,9 +18,11 @@
 #include "control/operations/catch_up.h"
 #include "control/operations/growth.h"
 #include "control/operations/heal.h"
+#include "control/operations/lost_machine.h"
 #include "control/operations/operation.h"
 #include "control/operations/plan.h"
 #include "control/operations/readiness.h"
+#include "control/operations/revision.h"
 #include "control/operations/status.h"
 #include "control/operations/update.h"
 #include "control/operations/volumes.h"
@@ -83,6 +85,7 @@ static void reconcile_cluster(struct cluster *cluster)
 	if (cluster->monitor)
 		monitor_update(cluster);
 	catch_up_record(cluster);
+	lost_machine_update(cluster);
 	backups_observe(cluster);
 	update_configuration_layer(cluster);
 	for (struct operation *op = cluster->operations; op; op = op->next)
@@ -91,7 +94,7 @@ static void reconcile_cluster(struct cluster *cluster)
 		certificates_renew(cluster);
 		heal_faulty_nodes(cluster);
 		update_restore_stale_nodes(cluster);
-		update_replace_outdated_nodes(cluster);
+		revision_update(cluster);
 		if (cluster->monitor) {
 			growth_update(cluster);
 			volumes_update(cluster);
@@ -134,6 +137,8 @@ static void run_pass(struct loop_timer *timer)
 		next = cluster->next;
 		reconcile_cluster(cluster);
 	}
+	if (control->launcher->calls->maintain_store)
+		control->launcher->calls->maintain_store(control->launcher, control);
 	kept_update(control);
 	commands_collect(control);
 }

@@ -1,12 +1,13 @@
 /*
  * rollback.c - how an update makes its spec the cluster's, and how it takes that back; see update.h.
  *
- * Healing starts nodes with the cluster's spec and does not wait for the store. So the spec changes only once the
- * intention is durable: a crash can then repeat the change, but cannot forget it while nodes run with it.
+ * Healing may start a node with the cluster's spec and does not wait for the store. So the spec changes only once
+ * the intention is durable: a crash can then repeat the change, but cannot forget it while nodes run with it.
  */
 #include <string.h>
 
 #include "control/configuration_layer.h"
+#include "control/operations/trial.h"
 #include "control/operations/update.h"
 #include "control/store/records.h"
 
@@ -25,12 +26,12 @@ bool update_lists_node(const struct operation *op, const struct node *node)
 	return has_name(operation_get_restarts(op), node);
 }
 
-static bool changes_settings(const struct operation *op)
+bool update_changes_settings(const struct operation *op)
 {
 	return !json_is_false(operation_get_changes_settings(op));
 }
 
-static bool is_reverted(const struct operation *op)
+bool update_is_reverted(const struct operation *op)
 {
 	return operation_is_rolling_back(op) && !operation_get_rollback_is_new(op);
 }
@@ -39,7 +40,7 @@ bool update_is_trying_node(const struct node *node)
 {
 	const struct operation *op = update_find_running(node->cluster);
 
-	return op && !is_reverted(op) && update_lists_node(op, node);
+	return op && !update_is_reverted(op) && update_lists_node(op, node);
 }
 
 /* What a node did with other settings says nothing about these, or about its volume. */
@@ -70,16 +71,18 @@ static void switch_spec(struct operation *op)
 /* A previous moldau-control may have started any node and not lived to record it. */
 static bool may_have_new_settings(const struct operation *op, const struct node *node)
 {
-	return changes_settings(op) && update_lists_node(op, node) &&
+	return update_changes_settings(op) && update_lists_node(op, node) &&
 	       (!node_get_stale(node) || !node->process.running || node->stop_requested || op->is_resumed);
 }
 
 static void revert_spec(struct operation *op)
 {
+	bool is_undone = update_changes_settings(op) || operation_get_revision_after(op);
+	const struct node *unproven = is_undone ? trial_find_unproven(op) : NULL;
 	json_t *restarts = json_array();
 
 	for (struct node *node = op->cluster->nodes; node; node = node->next) {
-		bool stale = may_have_new_settings(op, node) ||
+		bool stale = node == unproven || may_have_new_settings(op, node) ||
 			     (node_get_stale(node) && has_name(operation_get_stale_before(op), node));
 
 		if (update_lists_node(op, node))
@@ -108,7 +111,7 @@ enum step_result update_prepare(struct operation *op)
 		switch_spec(op);
 	if (operation_get_rollback_is_new(op))
 		revert_spec(op);
-	for (const struct node *node = op->cluster->nodes; node && !is_reverted(op); node = node->next)
+	for (const struct node *node = op->cluster->nodes; node && !update_is_reverted(op); node = node->next)
 		if (node->crashes >= CRASHES_MAX && update_lists_node(op, node))
 			return update_fail_for_node(op, node, node->process.running ? "it keeps failing" :
 										      node->process.exit);
@@ -118,10 +121,12 @@ enum step_result update_prepare(struct operation *op)
 enum step_result update_undo(struct operation *op)
 {
 	const char *code = operation_get_rollback_code(op), *message = operation_get_rollback(op);
+	bool restarts_nodes = update_changes_settings(op) ||
+			      (operation_get_revision_after(op) && json_array_size(operation_get_restarts(op)) > 0);
 
-	if (json_equal(operation_get_source(op), operation_get_target(op)) && !changes_settings(op))
+	if (json_equal(operation_get_source(op), operation_get_target(op)) && !restarts_nodes)
 		return step_fail(op, code, "%s", message);	/* a reboot or an upgrade has nothing to take back */
-	enum step_result result = changes_settings(op) ? update_restart_nodes(op) : STEP_DONE;
+	enum step_result result = restarts_nodes ? update_restart_nodes(op) : STEP_DONE;
 
 	if (result != STEP_DONE)
 		return result;

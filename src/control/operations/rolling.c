@@ -7,11 +7,12 @@
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
 #include "control/operations/readiness.h"
+#include "control/operations/trial.h"
 #include "control/operations/update.h"
 #include "control/store/record.h"
 
 #define START_ERROR_MS 5000		/* for which the launcher may fail to start a node */
-#define START_TIMEOUT_MS 600000		/* for which it may be at work on that */
+#define START_TIMEOUT_MS UINT64_C(600000)	/* for which it may be at work on that, unless it is a trial */
 #define FAILED_STARTS_MAX 2
 /* Between two brokers. A client that has lost all its connections before it needed a new one takes the cluster for
  * gone, and librdkafka can then hang in a transaction. This lets the first broker lead again before the third stops. */
@@ -24,6 +25,8 @@ static void report(struct operation *op, const char *what, const struct node *no
 	for (const struct node *other = op->cluster->nodes; other; other = other->next) {
 		bool is_left = other == op->node || node_get_stale(other);
 
+		if (op->type == &operation_update_pod_template && !operation_is_rolling_back(op))
+			is_left |= other->process.is_outdated;
 		left += is_left;
 		if (is_left || update_lists_node(op, other))
 			total++;
@@ -56,9 +59,10 @@ static enum step_result start_owned_node(struct operation *op)
 	if (monitor_take_failed_exit(node) && !node_get_stale(node) &&
 	    ++node->failed_starts >= FAILED_STARTS_MAX)
 		return update_fail_for_node(op, node, node->process.exit);
-	int err = monitor_start_node(node, why);
+	int err = trial_start_node(node, why);
+	bool is_overdue = step_elapsed_ms(op) > START_TIMEOUT_MS && !trial_is_unproven(node);
 
-	if (err != OK && step_elapsed_ms(op) > (err == E_AGAIN ? START_TIMEOUT_MS : START_ERROR_MS))
+	if (err != OK && (err == E_AGAIN ? is_overdue : step_elapsed_ms(op) > START_ERROR_MS))
 		return update_fail_for_node(op, node, why);
 	report(op, "is starting", node);
 	return STEP_WAIT;
@@ -128,11 +132,11 @@ static bool waits_for_clients(const struct operation *op, const struct node *nex
 	return false;
 }
 
-enum step_result update_restart_nodes(struct operation *op)
+static enum step_result restart_next_node(struct operation *op)
 {
-	if (op->node)
-		return restart_owned_node(op);
-	struct node *next = choose_next_node(op->cluster);
+	struct node *unproven = trial_find_unproven(op);
+	struct node *next = unproven && node_get_stale(unproven) ? unproven : choose_next_node(op->cluster);
+	bool is_admitted = !next || trial_admit(op, next);
 
 	if (!next && json_array_size(operation_get_restarts(op)) == 0) {
 		step_set_detail(op, "no node needs a restart");
@@ -152,6 +156,10 @@ enum step_result update_restart_nodes(struct operation *op)
 			step_note_progress(op, -obstacle.lagging);
 		return STEP_WAIT;
 	}
+	if (!is_admitted) {
+		report(op, "is next", next);
+		return STEP_WAIT;
+	}
 	if (waits_for_clients(op, next)) {
 		report(op, "waits for clients to reconnect", next);
 		return STEP_WAIT;
@@ -161,4 +169,11 @@ enum step_result update_restart_nodes(struct operation *op)
 	monitor_shut_down_node(next);
 	report(op, "is stopping", next);
 	return STEP_WAIT;
+}
+
+enum step_result update_restart_nodes(struct operation *op)
+{
+	enum step_result result = op->node ? restart_owned_node(op) : restart_next_node(op);
+
+	return result == STEP_WAIT ? trial_check_deadline(op) : result;
 }

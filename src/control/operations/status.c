@@ -7,12 +7,16 @@
 #include "control/monitor.h"
 #include "control/notices.h"
 #include "control/operations/disks.h"
+#include "control/operations/lost_machine.h"
 #include "control/operations/plan.h"
+#include "control/operations/revision.h"
 #include "control/operations/update.h"
 #include "control/store/record.h"
 #include "os/log_os.h"
 
 #define QUORUM_SILENCE_MS 15000		/* longer than an election or a new connection takes */
+#define NODE_WAIT_MS 10000		/* longer than a pod usually takes to start */
+#define UNDONE_CHANGE_MS 3600000
 
 /* Each returns the code and writes the message (CONTROL_WHY_BYTES), or returns NULL. */
 typedef const char *status_check(const struct cluster *cluster, const struct meta *meta, char *ret_message);
@@ -116,6 +120,46 @@ static const char *describe_cluster(const struct cluster *cluster, const struct 
 	return code;
 }
 
+static void report_waiting_node(struct cluster *cluster, const struct meta *meta)
+{
+	char detail[CONTROL_WHY_BYTES] = "";
+
+	for (struct node *node = cluster->nodes; node; node = node->next) {
+		if (node->process.running)
+			node->down_ms = 0;
+		else if (node->down_ms == 0)
+			node->down_ms = control_now_ms();
+		if (detail[0] || node->down_ms == 0 || control_now_ms() - node->down_ms < NODE_WAIT_MS)
+			continue;
+		if (node->stranded_ms > 0)
+			lost_machine_describe(node, detail);
+		else if (node->obstacle[0])
+			snprintf(detail, sizeof detail, "%s: %.470s", node->name, node->obstacle);
+	}
+	notices_set(cluster, meta, META_LAUNCHER, META_LAUNCHER_NODE_WAITS, detail[0] ? detail : NULL);
+}
+
+static void report_undone_change(struct cluster *cluster, const struct meta *meta)
+{
+	char detail[CONTROL_WHY_BYTES] = "";
+
+	if (revision_find_failure(cluster))
+		snprintf(detail, sizeof detail, "UPDATE_POD_TEMPLATE: %.480s", revision_find_failure(cluster));
+	else if (control_is_within(cluster->control, cluster_get_undone_change_ms(cluster), UNDONE_CHANGE_MS))
+		snprintf(detail, sizeof detail, "%s", cluster_get_undone_change_message(cluster));
+	notices_set(cluster, meta, META_LAUNCHER, META_LAUNCHER_CHANGE_UNDONE, detail[0] ? detail : NULL);
+}
+
+static void report_to_health(struct cluster *cluster, const struct meta *meta)
+{
+	const char *copy_failure = cluster->control->copy_failure;
+
+	notices_set(cluster, meta, META_LAUNCHER, META_LAUNCHER_QUORUM_ZONE, find_fatal_zone(cluster));
+	notices_set(cluster, meta, META_LAUNCHER, META_LAUNCHER_STATE_COPY, copy_failure[0] ? copy_failure : NULL);
+	report_undone_change(cluster, meta);
+	report_waiting_node(cluster, meta);
+}
+
 void status_update(struct cluster *cluster)
 {
 	const struct meta *meta = monitor_metadata(cluster);
@@ -129,7 +173,7 @@ void status_update(struct cluster *cluster)
 	const char *code = describe_cluster(cluster, meta, message);
 
 	if (meta)
-		notices_set(cluster, meta, META_LAUNCHER, META_LAUNCHER_QUORUM_ZONE, find_fatal_zone(cluster));
+		report_to_health(cluster, meta);
 	if (strcmp(message, cluster_get_state_info_message(cluster)) == 0)
 		return;
 	cluster_set_state(cluster, "ACTIVE", code, message);

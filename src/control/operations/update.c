@@ -2,16 +2,18 @@
 #include "control/operations/update.h"
 
 #include <limits.h>
+#include <string.h>
 
 #include "control/configuration.h"
 #include "control/configuration_layer.h"
 #include "control/launcher/launcher.h"
+#include "control/operations/revision.h"
 #include "control/operations/volumes.h"
 #include "control/store/record.h"
 #include "control/settings.h"
 
 #define PREPARE_TIMEOUT_MS 600000
-#define RESTORE_DELAY_MS 60000		/* after an update, which leaves time to begin another */
+#define RESTORE_DELAY_MS 60000		/* after an update */
 
 struct operation *update_find_running(const struct cluster *cluster)
 {
@@ -83,20 +85,22 @@ struct operation *update_begin(struct cluster *cluster, const struct operation_t
 	}
 	operation_put_changes_settings(op,
 				       json_boolean(json_array_size(operation_get_restarts(op)) > 0));
+	revision_begin_update(op);
 	operation_save(op);
 	return op;
 }
 
-static bool may_begin_unasked(const struct cluster *cluster)
+bool update_may_begin_unasked(const struct cluster *cluster)
 {
-	if (!cluster_is_in_state(cluster, "ACTIVE") || operation_find_active(cluster))
+	if (!cluster_is_in_state(cluster, "ACTIVE"))
 		return false;
 	return cluster->updated_ms == 0 || control_now_ms() - cluster->updated_ms >= RESTORE_DELAY_MS;
 }
 
 void update_restore_stale_nodes(struct cluster *cluster)
 {
-	if (!may_begin_unasked(cluster) || !update_can_restart_stale_node(cluster))
+	if (!update_may_begin_unasked(cluster) || operation_find_active(cluster) ||
+	    !update_can_restart_stale_node(cluster))
 		return;
 	struct operation *op = update_begin(cluster, &operation_restore_settings,
 					    json_deep_copy(cluster_get_spec(cluster)), json_object(),
@@ -105,33 +109,6 @@ void update_restore_stale_nodes(struct cluster *cluster)
 	for (struct node *node = cluster->nodes; node; node = node->next)
 		if (node_get_stale(node))
 			update_add_restart(op, node);
-}
-
-void update_replace_outdated_nodes(struct cluster *cluster)
-{
-	bool is_due = false;
-
-	for (const struct node *node = cluster->nodes; node; node = node->next) {
-		if (node->process.stop_obstacle)
-			return;
-		is_due |= node->process.is_outdated;
-	}
-	if (is_due && may_begin_unasked(cluster))
-		update_begin(cluster, &operation_update_pod_template, json_deep_copy(cluster_get_spec(cluster)),
-			     json_object(), json_object());
-}
-
-/* The nodes are chosen anew in each pass: the operator may correct a template with which this waits for a pod. */
-static enum step_result restart_outdated_nodes(struct operation *op)
-{
-	for (struct node *node = op->cluster->nodes; node; node = node->next) {
-		if (!node->process.is_outdated || node_get_stale(node))
-			continue;
-		update_add_restart(op, node);
-		operation_save(op);
-		node_mark_stale(node, true);
-	}
-	return update_restart_nodes(op);
 }
 
 enum step_result update_apply_settings(struct operation *op)
@@ -150,9 +127,26 @@ enum step_result update_apply_settings(struct operation *op)
 	return is_due ? STEP_WAIT : STEP_DONE;
 }
 
+static void note_undone_change(const struct operation *op, bool succeeded)
+{
+	struct cluster *cluster = op->cluster;
+
+	if (succeeded && op->type != &operation_restore_settings)
+		cluster_drop_undone_change(cluster);
+	/* A template is reported for as long as the values have it. */
+	if (strcmp(operation_get_rollback_code(op), "NODE_FAILED") == 0 && op->type != &operation_update_pod_template &&
+	    (update_changes_settings(op) || operation_get_revision_after(op)))
+		cluster_put_undone_change(cluster, json_pack("{s:o, s:I}", "message",
+			json_sprintf("%s: %s", op->type->name, operation_get_rollback(op)),
+			"ms", (json_int_t)control_steady_ms(cluster->control)));
+	cluster_save(cluster);
+}
+
 /* Nodes that are still stale stay so; see update_restore_stale_nodes(). */
 void update_end(struct operation *op, bool succeeded)
 {
+	note_undone_change(op, succeeded);
+	revision_end_update(op, succeeded);
 	op->node = NULL;
 	operation_drop_node(op);
 	operation_drop_spec_before(op);
@@ -201,7 +195,10 @@ static enum step_result restart_if_listed(struct operation *op)
 #define APPLY { "APPLY_SETTINGS", update_apply_settings, STEP_TIMEOUT_S }
 
 static const struct step restart_steps[] = { RESTART, { 0 } };
-static const struct step template_steps[] = { { "RESTART_NODES", restart_outdated_nodes, STEP_LONG_TIMEOUT_S }, { 0 } };
+static const struct step template_steps[] = {
+	{ "RESTART_NODES", revision_restart_outdated_nodes, STEP_LONG_TIMEOUT_S },
+	{ 0 },
+};
 static const struct step live_steps[] = {
 	PREPARE, { "RESTART_NODES", restart_if_listed, STEP_LONG_TIMEOUT_S }, APPLY, { 0 },
 };
@@ -224,7 +221,17 @@ const struct operation_type operation_update_connectivity = UPDATE("UPDATE_CONNE
 const struct operation_type operation_update_security = UPDATE("UPDATE_SECURITY", restart_steps);
 const struct operation_type operation_upgrade_software = UPDATE("UPGRADE_SOFTWARE", restart_steps);
 const struct operation_type operation_restore_settings = UPDATE("RESTORE_SETTINGS", restart_steps);
-const struct operation_type operation_update_pod_template = UPDATE("UPDATE_POD_TEMPLATE", template_steps);
+/* Release 0.5.0 would not start with a type that it does not know, and no `helm rollback` could bring it back. */
+const struct operation_type operation_update_pod_template = {
+	.name = "UPDATE_POD_TEMPLATE",
+	.stored_name = "RESTORE_SETTINGS",
+	.state_prefix = "UPDATE",
+	.cluster_state = "UPDATING",
+	.steps = template_steps,
+	.prepare = update_prepare,
+	.undo = update_undo,
+	.on_end = update_end,
+};
 const struct operation_type operation_reboot = {
 	.name = "REBOOT_NODE", .state_prefix = "REBOOT", .cluster_state = "REBOOTING_BROKER", .steps = restart_steps,
 	.prepare = update_prepare, .undo = update_undo, .on_end = update_end,

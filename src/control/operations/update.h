@@ -1,8 +1,9 @@
 /*
  * update.h - operations that change a running cluster. One runs at a time, beside healing.
  *
- * The spec changes before the first step, so that a node that is healed meanwhile starts with the new settings. An
- * update that fails or is cancelled is rolled back. The record of the operation also has:
+ * The spec changes before the first step, and nodes get it one at a time (trial.h). An update that fails or is
+ * cancelled is rolled back. If a node has failed, the cluster's record then has `undoneChange` { message, ms }.
+ * The record of the operation also has:
  *   source, target    MSK's MutableClusterInfo
  *   specAfter         until it has become the cluster's
  *   specBefore        for a rollback
@@ -35,8 +36,8 @@ struct operation *update_begin(struct cluster *cluster, const struct operation_t
 void update_add_restart(struct operation *op, struct node *node);
 /* Begins operation_restore_settings if a rollback has left stale nodes, and they can be restarted now. */
 void update_restore_stale_nodes(struct cluster *cluster);
-/* Begins operation_update_pod_template if there are outdated nodes, and their launcher can stop them. */
-void update_replace_outdated_nodes(struct cluster *cluster);
+/* False for a while after an update, which leaves the operator time to begin another. */
+bool update_may_begin_unasked(const struct cluster *cluster);
 /* The first, or NULL. */
 struct node *update_find_stale_node(const struct cluster *cluster);
 /* Whether the node may be failing because of what the running update gives it. */
@@ -51,6 +52,9 @@ void update_end(struct operation *op, bool succeeded);
 
 /* For their files. */
 bool update_lists_node(const struct operation *op, const struct node *node);
+bool update_changes_settings(const struct operation *op);
+/* Whether a rollback has given the cluster its old spec again. */
+bool update_is_reverted(const struct operation *op);
 bool update_can_restart_stale_node(const struct cluster *cluster);
 enum step_result update_fail_for_node(struct operation *op, const struct node *node, const char *what);
 

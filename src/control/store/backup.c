@@ -158,22 +158,24 @@ static bool write_backup(const json_t *backup, const char *path, char *why)
 	return written;
 }
 
+json_t *backup_wrap_records(json_t *records)
+{
+	return json_pack("{s:i, s:o, s:O, s:o}", "format", FORMAT, "creationTime", record_now(), "records", records,
+			 "sha256", compute_digest(records));
+}
+
 bool backup_create(struct loop_os *loop, const struct store_address *store, const char *path, char *why)
 {
 	struct session s = { .loop = loop, .store = store, .why = why };
 	json_t *records = json_object();
-	json_t *backup = json_pack("{s:i, s:o, s:o}", "format", FORMAT, "creationTime", record_now(),
-				   "records", records);
-	bool succeeded = read_store(&s);
+	bool succeeded = read_store(&s) && collect_records(s.nodes, records, why);
+	json_t *backup = backup_wrap_records(records);
 
-	if (succeeded)
-		succeeded = collect_records(s.nodes, records, why);
-	if (succeeded)
-		succeeded = json_object_set_new(backup, "sha256", compute_digest(records)) == 0;
 	if (succeeded)
 		succeeded = write_backup(backup, path, why);
 	if (succeeded)
 		report("backed up", backup);
+	json_decref(records);
 	json_decref(backup);
 	json_decref(s.nodes);
 	return succeeded;
@@ -202,7 +204,7 @@ static const char *find_problem(const json_t *backup)
 	return NULL;
 }
 
-static json_t *load_backup(const char *path, char *why)
+json_t *backup_load(const char *path, char *why)
 {
 	json_error_t error;
 	json_t *backup = strcmp(path, BACKUP_STDIO) == 0 ? json_loadf(stdin, 0, &error) :
@@ -343,12 +345,14 @@ static bool write_last_batch(struct session *s, json_t *records)
 	return commit_batch(s);
 }
 
-bool backup_restore(struct loop_os *loop, const struct store_address *store, const char *path, char *why)
+bool backup_restore(struct loop_os *loop, const struct store_address *store, json_t *backup, char *why)
 {
-	json_t *backup = load_backup(path, why), *records = record_get(backup, "records");
+	json_t *records = record_get(backup, "records");
 
-	if (!backup)
+	if (find_problem(backup)) {
+		snprintf(why, CONTROL_WHY_BYTES, "the backup cannot be used: %s", find_problem(backup));
 		return false;
+	}
 	struct session s = { .loop = loop, .store = store, .batch = json_array(), .why = why };
 
 	s.client = store_connect(store, TIMEOUT_S * 1000, &(struct q_events){ 0 }, NULL);
@@ -363,6 +367,5 @@ bool backup_restore(struct loop_os *loop, const struct store_address *store, con
 	q_close(s.client);
 	json_decref(s.batch);
 	json_decref(s.nodes);
-	json_decref(backup);
 	return succeeded;
 }

@@ -15,6 +15,11 @@
 /* Both run the loop until they are done, and report to stderr. False: why (CONTROL_WHY_BYTES) has the reason. */
 bool backup_create(struct loop_os *loop, const struct store_address *store, const char *path, char *why);
 /* An interrupted restore can be repeated. Replicas that use the store exit or stand by, and then load it anew. */
-bool backup_restore(struct loop_os *loop, const struct store_address *store, const char *path, char *why);
+bool backup_restore(struct loop_os *loop, const struct store_address *store, json_t *backup, char *why);
+
+/* A new object: the backup in this file. NULL: why has the reason. */
+json_t *backup_load(const char *path, char *why);
+/* A new object: the backup that has these records. */
+json_t *backup_wrap_records(json_t *records);
 
 #endif

@@ -125,6 +125,27 @@ def test_changes_end_whatever_they_meet():
 
 
 @isolated
+def test_a_change_that_never_serves_costs_one_broker_and_is_undone():
+    with ControlPlane("--change-timeout-s", "10").with_failing_settings() as plane:
+        cluster = plane.create("demo")
+        cluster.create_topic("ledger", 3)
+        arn = begin(cluster, "update_cluster_configuration",
+                    ConfigurationInfo=configure(plane, "hanging", "num.partitions=15"))
+        wait_for("the trial", lambda: "broker-1 is starting" in plane.clusters("describe", "demo").stdout)
+        cluster.signal("broker-3", signal.SIGKILL)
+        cluster.next_healing("broker-3")
+        assert b"num.partitions=15" not in Path(f"/proc/{cluster.pid('broker-3')}/cmdline").read_bytes()
+        error = finish(cluster, arn, "FAILED")["ErrorInfo"]
+        assert error["ErrorCode"] == "ROLLED_BACK"
+        assert "broker-1 did not come back: it has not served for 10 s" in error["ErrorString"]
+        wait_for("health says why", lambda: "was undone: UPDATE_CLUSTER_CONFIGURATION: broker-1 did not" in plane.run(
+            f"{BUILD}/moldau", "health", "--bootstrap", cluster.bootstrap()).stdout)
+        apply(cluster, "good", "log.retention.hours=100")
+        wait_for("health no longer says so", lambda: "undone" not in plane.run(
+            f"{BUILD}/moldau", "health", "--bootstrap", cluster.bootstrap()).stdout)
+
+
+@isolated
 def test_an_offline_partition_stops_only_the_change_that_would_move_it():
     with ControlPlane() as plane:
         zones = {"InstanceType": "kafka.m5.large", "ClientSubnets": ["a", "b"]}

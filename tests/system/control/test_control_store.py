@@ -112,6 +112,10 @@ def test_a_lost_store_is_restored_and_manages_the_running_clusters_again():
 
         shutil.rmtree(f"{plane.dir}/store")
         assert "the state store is empty" in control(plane, "--backup", "backup.json").stderr
+        refused = control(plane)
+        assert refused.returncode == 1 and "but clusters exist" in refused.stderr and "--restore" in refused.stderr
+        assert Path(f"{plane.dir}/ca.pem").read_text() == ca
+        plane.command += ["--start-afresh", "true"]
         assert plane.start().env != env and not plane.msk.list_clusters()["ClusterInfoList"]
         assert refusal(plane.msk.create_cluster, **create_request("demo")) == (409, "ConflictException", "clusterName")
         plane.stop()
@@ -128,6 +132,49 @@ def test_a_lost_store_is_restored_and_manages_the_running_clusters_again():
         cluster.signal("broker-2", signal.SIGKILL)
         assert cluster.next_healing("broker-2")["moldau"]["storageReused"]
         assert cluster.moldau("consume", "orders", "--from-beginning", "--count", "1") == "kept\n"
+
+
+@isolated
+def test_the_state_is_backed_up_to_the_bucket_and_restored_from_there():
+    def copies():
+        return sorted(Path("bucket").glob("control-plane/*/*"))
+
+    def restored_state(state="auto", **variables):
+        """From an empty store, beside the one in use."""
+        shutil.rmtree("trial", ignore_errors=True)
+        return plane.run(f"{BUILD}/moldau-control", "--data-dir", "trial", *bucket, "--restore-from-bucket", state,
+                         **variables).stderr
+    os.mkdir("bucket")
+    Path("tier.conf").write_text(f"rsm.config.storage.root={os.path.abspath('bucket')}\n")
+    bucket = ["--tiered-storage", "tier.conf"]
+    with ControlPlane(*bucket) as plane:
+        assert "has no copy" in restored_state()
+        cluster = plane.create("demo", NumberOfBrokerNodes=1,
+                               BrokerNodeGroupInfo={"InstanceType": "kafka.m5.large", "ClientSubnets": ["a"]})
+        plane.client("secretsmanager").create_secret(Name="one", SecretString="hidden")
+        env, pids = plane.env, cluster.pids()
+        root = {"MOLDAU_ACCESS_KEY": f"{env['AWS_ACCESS_KEY_ID']}:{env['AWS_SECRET_ACCESS_KEY']}"}
+        wait_for("a copy", lambda: "clusters 1, access keys 1, secrets 1" in restored_state(**root), 60)
+        assert not any(word in copy.read_bytes() for copy in copies() for word in (b"hidden", b"PRIVATE KEY"))
+        assert "it needs the earlier root key" in restored_state()
+        plane.kill()
+
+        own = copies()[-1].parent
+        shutil.copytree(own, own.with_name("another"))
+        assert own.name in restored_state(**root)
+        damaged = sorted(own.with_name("another").iterdir())[-1]
+        for content, fault in ((damaged.read_bytes()[:-1], "cannot be decrypted"), (b"", "damaged")):
+            damaged.write_bytes(content)
+            assert fault in restored_state("another", **root)
+
+        shutil.rmtree(f"{plane.dir}/store")
+        assert "--restore-from-bucket auto" in control(plane, *bucket).stderr
+        assert plane.run(*plane.command, "--restore-from-bucket", own.name, **root).returncode == 0
+        for number in range(1000, 1030):
+            (own / f"{number:012}-AAAAAAAA").write_text("older")
+        assert plane.start().env == env and cluster.wait().pids() == pids
+        wait_for("the oldest copies are deleted", lambda: len(list(own.iterdir())) == 20, 60)
+        assert "clusters 1" in restored_state(own.name, **root)
 
 
 def restore(plane, backup):

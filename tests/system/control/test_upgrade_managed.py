@@ -70,7 +70,8 @@ def test_everything_is_there():
     plane = ControlPlane()
     plane.command = [*next_day, *plane.command]
     with plane:
-        assert plane.env == expected["env"] and Path(f"{plane.dir}/ca.pem").read_text() == expected["ca"]
+        assert plane.env == {**expected["env"], "AWS_REGION": "us-east-1"}
+        assert Path(f"{plane.dir}/ca.pem").read_text() == expected["ca"]
         found = wait_for("the cluster is active", lambda: (d := describe(plane, *next_day))["state"] == "ACTIVE" and d,
                          90)
         assert [found[name] for name in KEPT_MEMBERS] == [expected["cluster"][name] for name in KEPT_MEMBERS]

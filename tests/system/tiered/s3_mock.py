@@ -230,6 +230,10 @@ class S3Mock(http.server.ThreadingHTTPServer):
         with contextlib.suppress(FileNotFoundError):
             os.unlink(self.path_of(key))
 
+    def objects_of_clusters(self):
+        """Without the copies that a control plane makes of its own state."""
+        return [key for key in self.objects() if "control-plane" not in key.split("/")]
+
     def objects(self, prefix=""):
         """{key: bytes}, in the order of the keys."""
         found = {}

@@ -333,7 +333,7 @@ def test_a_new_control_plane_restores_from_the_bucket_and_the_key_alone():
             assert "bob" in launch(plane, "restore", "shop", "--force").moldau("users", "list")
             clusters(plane, "delete", "shop")
             clusters(plane, "delete-backup", "shop")
-            assert s3.objects() == {}
+            assert s3.objects_of_clusters() == []
 
 
 @isolated

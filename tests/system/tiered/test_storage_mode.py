@@ -94,13 +94,13 @@ def test_a_cluster_is_created_in_a_bucket_and_takes_its_objects_along():
             proxy.heal()
             prefix = next(key for key in s3.objects("p/") if key.endswith(".segment")).split("/")[1]
             wait_for("the cluster is gone", lambda: not plane.msk.list_clusters()["ClusterInfoList"], 60)
-            assert list(s3.objects()) == ["p/another-cluster/object"]
+            assert s3.objects_of_clusters() == ["p/another-cluster/object"]
             s3.write(f"p/{prefix}/late", b"")
-            wait_for("a late upload is removed", lambda: len(s3.objects()) == 1, 120)
+            wait_for("a late upload is removed", lambda: len(s3.objects_of_clusters()) == 1, 120)
             plane.kill()
             s3.write(f"p/{prefix}/later", b"")
             plane.start()
-            wait_for("so is one after a restart", lambda: list(s3.objects()) == ["p/another-cluster/object"], 120)
+            wait_for("so is one after a restart", lambda: s3.objects_of_clusters() == ["p/another-cluster/object"], 120)
 
 
 @isolated
@@ -109,7 +109,7 @@ def test_objects_that_another_cluster_may_own_are_not_deleted():
         before = set(os.listdir("bucket"))
         cluster = plane.create(name, StorageMode="TIERED", ConfigurationInfo=often, **TWO_BROKERS)
         fill_tiered_topic(cluster)
-        (prefix,) = set(os.listdir("bucket")) - before - {".incoming"}
+        (prefix,) = set(os.listdir("bucket")) - before - {".incoming", "control-plane"}
         return cluster, Path("bucket", prefix)
 
     os.mkdir("bucket")

@@ -32,6 +32,25 @@ Test(heal_plan, a_working_volume_is_given_up_in_one_case_only)
 	cr_assert_eq(replaced, 1);
 }
 
+Test(heal_plan, a_stranded_volume_is_given_up_only_with_a_majority_and_no_last_copy)
+{
+	for (unsigned bits = 0; bits < 32; bits++) {
+		struct volume_facts facts = facts_from_bits(bits | VOLUME_FORMATTED << 5);
+		bool is_safe = facts.has_majority && !facts.another_is_filling && facts.partitions_not_elsewhere == 0;
+
+		facts.is_stranded = true;
+		cr_assert_eq(plan_volume(&facts), is_safe ? PLAN_NEW_VOLUME : PLAN_KEEP_VOLUME, "%u", bits);
+	}
+}
+
+Test(heal_plan, more_than_one_machine_and_more_than_a_fifth_are_many)
+{
+	cr_assert_not(plan_are_many_machines(1, 3));
+	cr_assert(plan_are_many_machines(2, 9));
+	cr_assert_not(plan_are_many_machines(2, 10));
+	cr_assert(plan_are_many_machines(13, 60));
+}
+
 Test(heal_plan, a_lost_volume_is_never_used)
 {
 	for (unsigned bits = 0; bits < (VOLUME_BLANK + 1u) << 5; bits++) {

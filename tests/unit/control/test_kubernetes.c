@@ -242,6 +242,49 @@ Test(kubernetes, templates_are_merged_for_all_clusters_then_for_a_role_and_then_
 				 own(templates_digest(options.templates, other))));
 }
 
+Test(kubernetes, the_template_of_an_earlier_release_is_found_in_one_node_and_fits_another)
+{
+	struct node *broker = make_broker("demo", "a"), *other = make_broker("demo", "b");
+
+	json_object_set_new(other->record, "volume", json_integer(7));
+	options.templates = parse("{'labels': {'team': 'a'}, 'brokerTemplate': {'spec': {'nodeSelector': {'pool': 'p'},"
+				  "'containers': [{'name': 'agent'}], 'volumes': [{'name': 'scratch'}]}}}");
+	json_t *served = pod_spec_of(other);
+	json_t *template = record_get(own(manifest_stateful_set(&options, broker)), "spec.template");
+
+	options.templates = own(json_pack("{s:o}", "brokerTemplate", templates_extract(template, "zone")));
+	cr_assert(json_equal(pod_spec_of(other), served));
+	cr_assert_str_eq(record_text(own(manifest_stateful_set(&options, other)), "spec.template.metadata.labels.team"),
+			 "a");
+}
+
+Test(kubernetes, a_pod_is_stranded_only_if_its_volume_is_what_keeps_it_from_a_machine)
+{
+	static const struct {
+		const char *message;
+		bool is_stranded;
+	} cases[] = {
+		{ "1 node(s) didn't match PersistentVolume's node affinity, 1 node(s) had untolerated taint", true },
+		{ "0/6 nodes are available: 1 node(s) had volume node affinity conflict, 5 Insufficient cpu.", true },
+		{ "0/6 nodes are available: 1 node(s) had untolerated taint {node.kubernetes.io/unreachable: }.",
+		  true },
+		{ "0/6 nodes are available: 2 node(s) had untolerated taint {node.kubernetes.io/unreachable: }, 4 "
+		  "node(s) didn't match Pod's node affinity/selector.",
+		  false },
+		{ "0/6 nodes are available: 6 Insufficient memory.", false },
+	};
+
+	for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+		json_t *pod = own(json_pack("{s:{}, s:{s:[{s:s, s:s, s:s}]}}", "spec", "status", "conditions", "type",
+					    "PodScheduled", "status", "False", "message", cases[i].message));
+
+		cr_assert_eq(pod_is_stranded(pod), cases[i].is_stranded, "%s", cases[i].message);
+		json_object_set_new(record_get(pod, "spec"), "nodeName", json_string("back"));
+		cr_assert_not(pod_is_stranded(pod));
+	}
+	cr_assert_not(pod_is_stranded(NULL));
+}
+
 Test(kubernetes, a_template_cannot_take_over_what_the_launcher_relies_on)
 {
 	static const char *const cases[][2] = {

@@ -1,0 +1,117 @@
+/* trial.c - see trial.h. */
+#include "control/operations/trial.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "control/launcher/launcher.h"
+#include "control/monitor.h"
+#include "control/operations/revision.h"
+#include "control/operations/update.h"
+#include "control/store/store.h"
+
+/* op may be NULL. A launcher without revisions starts a node as before unless the settings change. */
+static bool tries_change(const struct operation *op)
+{
+	if (!op || !operation_get_spec_before(op) || update_is_reverted(op) || op->type == &operation_restore_settings)
+		return false;
+	return update_changes_settings(op) || revision_is_used(op->cluster);
+}
+
+static struct node *find_tried_node(const struct operation *op)
+{
+	struct node *node = op->cluster->nodes;
+
+	while (node && strcmp(node->name, operation_get_trial(op)) != 0)
+		node = node->next;
+	return node;
+}
+
+static bool has_proven_change(const struct node *node)
+{
+	if (node_get_stale(node) || node->stop_requested || control_now_ms() < node->trusted_from_ms)
+		return false;
+	/* The change may be what lets the other quorum nodes start, and no node serves without a second one. */
+	return node->serving || (node->leaderless && !monitor_has_majority(node->cluster, node));
+}
+
+struct node *trial_find_unproven(const struct operation *op)
+{
+	struct node *node = tries_change(op) && !op->is_trial_untouched ? find_tried_node(op) : NULL;
+
+	return node && !has_proven_change(node) ? node : NULL;
+}
+
+bool trial_is_unproven(const struct node *node)
+{
+	return trial_find_unproven(update_find_running(node->cluster)) == node;
+}
+
+bool trial_admit(struct operation *op, struct node *node)
+{
+	if (!tries_change(op) || find_tried_node(op) == node)
+		return true;
+	if (trial_find_unproven(op))	/* TRIAL-2 */
+		return false;
+	if (op->type == &operation_upgrade_software && revision_is_used(op->cluster))
+		node_mark_untried_image(node, true);
+	operation_put_trial(op, json_string(node->name));
+	operation_save(op);
+	op->revision = store_revision(op->cluster->control->store);
+	op->is_trial_untouched = true;
+	op->trial_ms = 0;
+	return false;
+}
+
+enum step_result trial_check_deadline(struct operation *op)
+{
+	const struct node *node = trial_find_unproven(op);
+	uint64_t timeout_ms = op->cluster->control->trial_timeout_ms;
+	char what[CONTROL_WHY_BYTES + 64];
+
+	if (!node || node->serving) {
+		op->trial_ms = 0;
+		return STEP_WAIT;
+	}
+	if (op->trial_ms == 0)
+		op->trial_ms = control_now_ms();
+	if (control_now_ms() - op->trial_ms <= timeout_ms)
+		return STEP_WAIT;
+	snprintf(what, sizeof what, "it has not served for %llu s%s%s", (unsigned long long)(timeout_ms / 1000),
+		 node->obstacle[0] ? ": " : "", node->obstacle);
+	return update_fail_for_node(op, node, what);
+}
+
+/* The launcher takes a node's settings from the cluster's spec, so the earlier one stands in for it meanwhile. */
+static int start_as_before(const struct operation *op, struct node *node, char *why)
+{
+	json_t *spec = json_incref(cluster_get_spec(node->cluster));
+
+	node->start.takes_change = false;
+	cluster_put_spec(node->cluster, json_incref(operation_get_spec_before(op)));
+	int err = monitor_start_node(node, why);
+
+	cluster_put_spec(node->cluster, spec);
+	return err;
+}
+
+int trial_start_node(struct node *node, char *why)
+{
+	struct operation *op = update_find_running(node->cluster);
+
+	revision_prepare_start(node);
+	if (!tries_change(op) || operation_get_spec_after(op) || !update_lists_node(op, node))
+		return monitor_start_node(node, why);
+	bool is_tried = find_tried_node(op) == node;
+
+	/* After a crash, a trial that was not stored would be made again on a second node (TRIAL-1). */
+	if (node_get_stale(node) && !(is_tried && store_is_durable(node->cluster->control->store, op->revision)))
+		return start_as_before(op, node, why);
+	if (is_tried)
+		op->is_trial_untouched = false;
+	if (operation_get_revision_after(op)) {
+		node->start.revision = operation_get_revision_after(op);
+		node->start.tries_image = op->type == &operation_upgrade_software;
+	}
+	return monitor_start_node(node, why);
+}

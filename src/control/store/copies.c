@@ -1,0 +1,484 @@
+/* copies.c - see copies.h. */
+#include "control/store/copies.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/conf.h"
+#include "base/mem.h"
+#include "base/strings.h"
+#include "control/launcher/launcher.h"
+#include "control/security/certificates.h"
+#include "control/security/keys.h"
+#include "control/store/backup.h"
+#include "control/store/election.h"
+#include "control/store/store.h"
+#include "control/tiered_storage.h"
+#include "io/store.h"
+#include "os/crypto/crypto_os.h"
+#include "os/disk/file_os.h"
+#include "os/log_os.h"
+
+#define PREFIX "control-plane/"
+#define MAGIC "MOLDAUS1"
+#define MAGIC_BYTES 8
+#define SALT_BYTES 32
+#define HEADER_BYTES (MAGIC_BYTES + 1 + SALT_BYTES)
+#define COPY_BYTES_MAX (1u << 30)
+#define INTERVAL_US 3000000
+#define RETRY_MS 15000
+#define PATIENCE_MS 60000		/* before a copy that is not written becomes a problem of health */
+#define COPIES_KEPT 20
+#define PAGE_ENTRIES 100
+
+struct destination {
+	uint64_t due_ms;		/* since when it has lacked the present copy; 0: it has it */
+	char failure[CONTROL_WHY_BYTES];
+};
+
+struct copier {
+	struct control *control;
+	const char *key_file, *root_key;
+	struct loop_timer timer;
+	uint64_t revision;		/* of the store, when `records` was last compared with it */
+	json_t *records;		/* of the present copy; NULL: there is none yet */
+	char *text;
+	struct destination launcher, bucket;
+
+	struct store *objects;		/* NULL: there is no bucket */
+	struct store_op op;
+	bool is_busy, is_superseded;	/* an upload is under way; `text` has changed since it began */
+	uint64_t retry_ms;
+	uint8_t *sealed;
+	char prefix[STORE_KEY_BYTES / 2], key[STORE_KEY_BYTES];
+	struct store_entry page[PAGE_ENTRIES];
+	int64_t sequence;		/* the highest that was listed */
+	json_t *listed;			/* the keys, oldest first */
+};
+
+/* ---- encryption ---- */
+
+/* False: the file cannot be read. */
+static bool derive_key(const uint8_t *header, const char *key_file, const char *root_secret,
+		       uint8_t ret[DIGEST_BYTES_MAX])
+{
+	bool uses_file = header[MAGIC_BYTES] == 'F';
+	char *text = uses_file && key_file ? file_read_text(key_file, NULL) : NULL;
+	struct str secret = uses_file ? conf_trim(str_of(text ? text : "")) : str_of(root_secret);
+
+	if (secret.len > 0)
+		crypto_os()->hmac(DIGEST_SHA256, bytes_of_str(secret),
+				  (struct bytes){ header + MAGIC_BYTES + 1, SALT_BYTES }, ret);
+	mem_free(text);
+	return secret.len > 0;
+}
+
+/* Returns the size of c->sealed, or 0 if there is no key. */
+static size_t seal(struct copier *c)
+{
+	size_t len = strlen(c->text);
+	uint8_t key[DIGEST_BYTES_MAX];
+
+	mem_free(c->sealed);
+	c->sealed = mem_alloc(HEADER_BYTES + len + CIPHER_TAG_BYTES);
+	memcpy(c->sealed, MAGIC, MAGIC_BYTES);
+	c->sealed[MAGIC_BYTES] = c->key_file ? 'F' : 'R';
+	crypto_os()->random(c->sealed + MAGIC_BYTES + 1, SALT_BYTES);
+	if (!derive_key(c->sealed, c->key_file, keys_find_secret(c->control->store, c->root_key), key))
+		return 0;
+	memcpy(c->sealed + HEADER_BYTES, c->text, len);
+	crypto_os()->encrypt(key, c->sealed + HEADER_BYTES, len, c->sealed + HEADER_BYTES + len);
+	return HEADER_BYTES + len + CIPHER_TAG_BYTES;
+}
+
+static json_t *unseal(uint8_t *sealed, size_t bytes, const struct copy_request *request, char *why)
+{
+	uint8_t key[DIGEST_BYTES_MAX];
+
+	if (bytes < HEADER_BYTES + CIPHER_TAG_BYTES || memcmp(sealed, MAGIC, MAGIC_BYTES) != 0) {
+		snprintf(why, CONTROL_WHY_BYTES, "the newest copy is damaged, or a newer release wrote it");
+		return NULL;
+	}
+	size_t len = bytes - HEADER_BYTES - CIPHER_TAG_BYTES;
+
+	if (derive_key(sealed, request->key_file, request->root_secret, key) &&
+	    crypto_os()->decrypt(key, sealed + HEADER_BYTES, len, sealed + HEADER_BYTES + len))
+		return json_loadb((const char *)sealed + HEADER_BYTES, len, 0, NULL);
+	snprintf(why, CONTROL_WHY_BYTES, "the newest copy cannot be decrypted; it needs %s",
+		 sealed[MAGIC_BYTES] == 'F' ? "the backup-key-file with which it was written" :
+					      "the earlier root key, as MOLDAU_ACCESS_KEY=ID:SECRET");
+	return NULL;
+}
+
+/* ---- what is copied ---- */
+
+static bool is_copied(enum store_table table)
+{
+	return table != STORE_OPERATIONS && table != STORE_AUDIT && table != STORE_RESPONSES && table != STORE_SWEEPS &&
+	       table != STORE_LOADS;
+}
+
+static bool is_being_changed(const struct cluster *cluster)
+{
+	const char *id;
+	json_t *operation;
+
+	json_object_foreach(store_records(cluster->control->store, STORE_OPERATIONS), id, operation)
+		if (operation_record_get_spec_before(operation) &&
+		    strcmp(operation_record_get_cluster_id(operation), cluster->id) == 0)
+			return true;
+	return false;
+}
+
+/*
+ * A cluster that is being changed stays as the previous copy had it: a restore would otherwise give an untried change
+ * to all its nodes. One that is being created or deleted is left out. False: there is no previous record to use.
+ */
+static bool keep_settled_record(const struct copier *c, const struct cluster *cluster, json_t *records)
+{
+	char path[128];
+
+	snprintf(path, sizeof path, STORE_ROOT "/%s/%s", store_table_names[STORE_CLUSTERS], cluster->id);
+	if (cluster_is_in_state(cluster, "CREATING") || cluster_is_in_state(cluster, "DELETING"))
+		json_object_del(records, path);
+	else if (is_being_changed(cluster))
+		return json_object_set(records, path, json_object_get(c->records, path)) == 0;
+	return true;
+}
+
+/* A new object, or NULL if no copy can be made now. */
+static json_t *collect_records(const struct copier *c)
+{
+	json_t *records = json_object(), *record;
+	bool is_whole = true;
+	const char *id;
+
+	for (enum store_table table = 0; table < STORE_TABLES_N; table++) {
+		json_object_foreach(is_copied(table) ? store_records(c->control->store, table) : NULL, id, record) {
+			json_t *path = json_sprintf(STORE_ROOT "/%s/%s", store_table_names[table], id);
+
+			json_object_set_new(records, json_string_value(path), json_deep_copy(record));
+			json_decref(path);
+		}
+	}
+	for (const struct cluster *cluster = c->control->clusters; cluster; cluster = cluster->next)
+		is_whole &= keep_settled_record(c, cluster, records);
+	if (is_whole)
+		return records;
+	json_decref(records);
+	return NULL;
+}
+
+static const char *get_state_id(const struct control *control)
+{
+	return authority_get_state_id(certificates_server_record(control));
+}
+
+static void give_state_an_id(struct control *control)
+{
+	char id[RECORD_UUID_BYTES];
+
+	record_uuid(id);
+	authority_put_state_id(certificates_server_record(control), json_string(id));
+	certificates_save_server_record(control);
+}
+
+static void mark_as_due(struct destination *destination)
+{
+	if (destination->due_ms == 0)
+		destination->due_ms = control_now_ms();
+}
+
+static void update_copy(struct copier *c)
+{
+	struct control *control = c->control;
+
+	if (!get_state_id(control)[0] && control->clusters)
+		give_state_an_id(control);
+	uint64_t revision = store_revision(control->store);
+
+	/* What is not durable has not been acknowledged, and may never take effect. */
+	if (!get_state_id(control)[0] || (c->records && revision == c->revision) ||
+	    !store_is_durable(control->store, revision))
+		return;
+	json_t *records = collect_records(c);
+
+	c->revision = revision;
+	if (!records || json_equal(records, c->records)) {
+		json_decref(records);
+		return;
+	}
+	json_t *backup = backup_wrap_records(records);
+
+	json_decref(c->records);
+	c->records = records;
+	free(c->text);
+	c->text = json_dumps(backup, JSON_COMPACT);
+	must(c->text != NULL);
+	json_decref(backup);
+	c->is_superseded = true;
+	if (c->objects)
+		mark_as_due(&c->bucket);
+	if (control->launcher->calls->save_state)
+		mark_as_due(&c->launcher);
+}
+
+/* ---- the bucket: list, put, and delete the oldest ---- */
+
+static void submit(struct copier *c, struct store_op op)
+{
+	c->op = op;
+	c->op.user = c;
+	c->objects->calls->submit(c->objects, &c->op);
+}
+
+static void fail_upload(struct copier *c, const char *message)
+{
+	snprintf(c->bucket.failure, sizeof c->bucket.failure, "%s", message);
+	c->is_busy = false;
+	c->retry_ms = control_now_ms() + RETRY_MS;
+}
+
+/* A bucket that refuses deletions only collects more copies. */
+static void delete_oldest(struct store_op *op, int err)
+{
+	struct copier *c = op->user;
+
+	if (err != OK || json_array_size(c->listed) < COPIES_KEPT) {
+		c->is_busy = false;
+		return;
+	}
+	snprintf(c->key, sizeof c->key, "%s", json_string_value(json_array_get(c->listed, 0)));
+	json_array_remove(c->listed, 0);
+	submit(c, (struct store_op){ .action = STORE_DELETE, .key = c->key, .done = delete_oldest });
+}
+
+static void on_put(struct store_op *op, int err)
+{
+	struct copier *c = op->user;
+
+	if (err != OK) {
+		fail_upload(c, op->message);
+		return;
+	}
+	c->bucket = (struct destination){ .due_ms = c->is_superseded ? control_now_ms() : 0 };
+	delete_oldest(op, OK);
+}
+
+/* The sequence orders the copies, whatever the clocks say. */
+static void put_copy(struct copier *c)
+{
+	size_t bytes = seal(c);
+	char random[9];
+
+	if (bytes == 0) {
+		fail_upload(c, "backup-key-file cannot be read");
+		return;
+	}
+	c->is_superseded = false;
+	record_random_text(random, sizeof random - 1);
+	snprintf(c->key, sizeof c->key, "%s%012lld-%s", c->prefix, (long long)++c->sequence, random);
+	submit(c, (struct store_op){ .action = STORE_PUT, .key = c->key, .done = on_put,
+				     .put = { .file = -1, .memory = c->sealed, .memory_len = bytes } });
+}
+
+/* 0: the name is not that of a copy. */
+static int64_t parse_sequence(const char *key)
+{
+	struct str name = str_of(strrchr(key, '/') + 1);
+	int64_t sequence;
+
+	if (name.len != 12 + 1 + 8 || !conf_parse_int((struct str){ name.p, 12 }, &sequence))
+		return 0;
+	return sequence > 0 ? sequence : 0;
+}
+
+static void on_listed(struct store_op *op, int err)
+{
+	struct copier *c = op->user;
+
+	if (err != OK) {
+		fail_upload(c, op->message);
+		return;
+	}
+	for (uint32_t i = 0; i < op->list.ret_n; i++) {
+		int64_t sequence = parse_sequence(c->page[i].key);
+
+		if (sequence > 0)
+			json_array_append_new(c->listed, json_string(c->page[i].key));
+		if (sequence > c->sequence)
+			c->sequence = sequence;
+	}
+	if (!op->list.ret_more) {
+		put_copy(c);
+		return;
+	}
+	op->list.after = c->page[op->list.ret_n - 1].key;
+	c->objects->calls->submit(c->objects, op);
+}
+
+static void begin_upload(struct copier *c)
+{
+	c->is_busy = true;
+	json_array_clear(c->listed);
+	snprintf(c->prefix, sizeof c->prefix, PREFIX "%.36s/", get_state_id(c->control));
+	submit(c, (struct store_op){ .action = STORE_LIST, .key = c->prefix, .done = on_listed,
+				     .list = { .entries = c->page, .cap = PAGE_ENTRIES } });
+}
+
+/* ---- both destinations ---- */
+
+static void save_with_launcher(struct copier *c)
+{
+	struct launcher *launcher = c->control->launcher;
+	int err = launcher->calls->save_state(launcher, c->text, c->launcher.failure);
+
+	/* An old copy must not be taken for the present one. */
+	if (err == E_LIMIT && c->objects && c->bucket.due_ms == 0)
+		err = launcher->calls->save_state(launcher, "The state is too large. Restore it from the bucket.\n",
+						  c->launcher.failure);
+	if (err == OK)
+		c->launcher = (struct destination){ 0 };
+}
+
+static bool is_overdue(const struct destination *destination)
+{
+	return destination->due_ms > 0 && destination->failure[0] &&
+	       control_now_ms() - destination->due_ms >= PATIENCE_MS;
+}
+
+static void report_failure(struct copier *c)
+{
+	const struct destination *worst = is_overdue(&c->bucket) ? &c->bucket : &c->launcher;
+	char *failure = c->control->copy_failure;
+
+	if (is_overdue(worst) && !failure[0])
+		log_os("control", LOG_OS_WARN, "cannot back up the state; retrying", worst->failure, NULL);
+	snprintf(failure, CONTROL_WHY_BYTES, "%s", is_overdue(worst) ? worst->failure : "");
+}
+
+static void on_timer(struct loop_timer *timer)
+{
+	struct copier *c = timer->user;
+	struct control *control = c->control;
+
+	/* A deposed leader would put its older state after its successor's. */
+	if (control->election && !election_is_leader(control->election))
+		return;
+	control->loop->calls->timer_set(control->loop, timer, INTERVAL_US);
+	if (c->launcher.due_ms > 0)	/* first, so that a write is seen to have ended before the next is due */
+		save_with_launcher(c);
+	update_copy(c);
+	if (c->launcher.due_ms > 0)
+		save_with_launcher(c);
+	if (c->bucket.due_ms > 0 && !c->is_busy && control_now_ms() >= c->retry_ms)
+		begin_upload(c);
+	report_failure(c);
+}
+
+void copies_start(struct control *control, const char *key_file, const char *root_key)
+{
+	static struct copier c;
+
+	c = (struct copier){ .control = control, .key_file = key_file, .root_key = root_key,
+			     .timer = { .fire = on_timer, .user = &c },
+			     .objects = tiered_storage_open_bucket(control->tiered_storage) };
+	if (!c.objects && !control->launcher->calls->save_state)
+		return;
+	c.listed = json_array();
+	on_timer(&c.timer);
+}
+
+/* ---- reading ---- */
+
+struct reader {
+	struct loop_os *loop;
+	struct store *objects;
+	int err;
+	char *why;
+};
+
+static void on_read(struct store_op *op, int err)
+{
+	struct reader *r = op->user;
+
+	r->err = err;
+	loop_os_port(r->loop)->calls->stop(loop_os_port(r->loop), 0);
+}
+
+static bool run_request(struct reader *r, struct store_op *op)
+{
+	op->done = on_read;
+	op->user = r;
+	r->objects->calls->submit(r->objects, op);
+	loop_os_run(r->loop);
+	if (r->err != OK)
+		snprintf(r->why, CONTROL_WHY_BYTES, "%.280s. %.220s", op->message, op->hint ? op->hint : "");
+	return r->err == OK;
+}
+
+/* Fills `newest` with { key, bytes } by the id of each state. */
+static bool list_states(struct reader *r, json_t *newest)
+{
+	struct store_entry *page = mem_alloc(PAGE_ENTRIES * sizeof *page);
+	struct store_op op = { .action = STORE_LIST, .key = PREFIX, .list = { .entries = page, .cap = PAGE_ENTRIES } };
+	bool is_listed = false;
+
+	while (!is_listed && run_request(r, &op)) {
+		for (uint32_t i = 0; i < op.list.ret_n; i++) {
+			const char *id = page[i].key + strlen(PREFIX);
+
+			if (strchr(id, '/') && parse_sequence(page[i].key) > 0 && page[i].bytes <= COPY_BYTES_MAX)
+				json_object_setn_new(newest, id, strcspn(id, "/"), json_pack(
+					"{s:s, s:I}", "key", page[i].key, "bytes", (json_int_t)page[i].bytes));
+		}
+		is_listed = !op.list.ret_more;
+		if (!is_listed)
+			op.list.after = page[op.list.ret_n - 1].key;
+	}
+	mem_free(page);
+	return is_listed;
+}
+
+static const json_t *choose_state(json_t *newest, const char *state_id, char *why)
+{
+	const char *id;
+	json_t *copy;
+
+	if (strcmp(state_id, COPIES_ONLY_STATE) == 0 && json_object_size(newest) == 1)
+		return json_object_iter_value(json_object_iter(newest));
+	if (json_object_get(newest, state_id))
+		return json_object_get(newest, state_id);
+	snprintf(why, CONTROL_WHY_BYTES, "%s", json_object_size(newest) == 0 ? "the bucket has no copy below " PREFIX :
+		 "give restore-from-bucket one of the states that the bucket has below " PREFIX ":");
+	json_object_foreach(newest, id, copy)
+		snprintf(why + strlen(why), CONTROL_WHY_BYTES - strlen(why), " %.40s", id);
+	return NULL;
+}
+
+static json_t *download_copy(struct reader *r, const json_t *copy, const struct copy_request *request)
+{
+	size_t capacity = (size_t)record_int(copy, "bytes") + 1;
+	struct store_op op = { .action = STORE_GET_WHOLE, .key = record_text(copy, "key"),
+			       .get = { .buf = mem_alloc(capacity), .len = capacity } };
+
+	snprintf(r->why, CONTROL_WHY_BYTES, "the newest copy is no backup of moldau-control");
+	json_t *backup = run_request(r, &op) ? unseal(op.get.buf, op.get.ret_len, request, r->why) : NULL;
+
+	mem_free(op.get.buf);
+	return backup;
+}
+
+json_t *copies_fetch(struct loop_os *loop, struct tiered_storage *tiered, const struct copy_request *request, char *why)
+{
+	tiered_storage_start(tiered, loop);
+	struct reader r = { .loop = loop, .objects = tiered_storage_open_bucket(tiered), .why = why };
+	json_t *newest = json_object();
+	const json_t *copy = list_states(&r, newest) ? choose_state(newest, request->state_id, why) : NULL;
+	json_t *backup = copy ? download_copy(&r, copy, request) : NULL;
+
+	json_decref(newest);
+	return backup;
+}
