@@ -330,16 +330,19 @@ static void set_profile_login(const struct directory *d, struct login login)
 	json_decref(file);
 }
 
-struct auth_user administrator_renew(const struct directory *d)
+const char *administrator_require_name(const struct directory *d)
 {
-	struct login login = {
-		administrator_find_name(directory_of_host(d, &d->inventory->hosts[0])),
-		administrator_make_secret(PASSWORD_BYTES),
-	};
+	const char *name = administrator_find_name(directory_of_host(d, &d->inventory->hosts[0]));
 
-	if (!login.name)
+	if (!name)
 		hosts_fail(CLI_FAILED, "the brokers have no super user", NULL,
 			   "Run \"moldau hosts update\" with --set super.users=User:admin, and install the archives.");
+	return name;
+}
+
+struct auth_user administrator_renew(const struct directory *d)
+{
+	struct login login = { administrator_require_name(d), administrator_make_secret(PASSWORD_BYTES) };
 	struct auth_user user = make_user(login);
 
 	write_login(d, login);

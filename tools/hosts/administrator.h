@@ -13,6 +13,8 @@ const char *administrator_create(const struct directory *d);
 void administrator_update(const struct directory *d);
 /* The super user of the broker whose files are in this directory; NULL: it has none. */
 const char *administrator_find_name(const char *files);
+/* That of the first host. Ends the program if there is none. */
+const char *administrator_require_name(const struct directory *d);
 /* Gives admin.properties, the profile and the hosts' settings a new password. Returns the user for the quorum. */
 struct auth_user administrator_renew(const struct directory *d);
 /* Ends the program if a broker keeps refusing the login of admin.properties. */

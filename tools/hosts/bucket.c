@@ -7,6 +7,7 @@
 #include "base/conf.h"
 #include "base/properties_edit.h"
 #include "base/strings.h"
+#include "credentials_csv.h"
 #include "os/disk/fs_os.h"
 #include "store/s3_response.h"
 #include "store/settings.h"
@@ -40,30 +41,6 @@ static bool has_options(const struct cli *c)
 	return false;
 }
 
-/* The lines of a credentials file, from the CSV file of AWS's console. Any other text is returned as it is. */
-static const char *convert_csv(const char *text)
-{
-	/* A spreadsheet may have saved it with other separators. */
-	const char *with_commas = hosts_replace_all(hosts_replace_all(text, ";", ","), "\t", ",");
-	struct str rows = str_of(hosts_replace_all(with_commas, "\r", "\n"));
-	struct str names = conf_trim(str_next_field(&rows, '\n'));
-	const char *lines = "";
-
-	rows = conf_trim(rows);
-	for (struct str values = str_next_field(&rows, '\n'); names.len > 0 && values.len > 0;) {
-		struct str name = conf_trim(str_next_field(&names, ','));
-		struct str value = str_next_field(&values, ',');
-
-		if (name.len >= 2 && name.p[0] == '"')
-			name = (struct str){ name.p + 1, name.len - 2 };
-		if (str_is_nocase(name, "Access key ID"))
-			lines = hosts_format("%saws_access_key_id=%.*s\n", lines, value.len, value.p);
-		if (str_is_nocase(name, "Secret access key"))
-			lines = hosts_format("%saws_secret_access_key=%.*s\n", lines, value.len, value.p);
-	}
-	return lines[0] ? lines : text;
-}
-
 static const char *format_credentials(const struct s3_credentials *credentials)
 {
 	const char *text = hosts_format("aws_access_key_id=%s\naws_secret_access_key=%s\n", credentials->key_id,
@@ -79,7 +56,7 @@ static const char *read_credentials_option(const struct cli *c)
 {
 	const char *path = cli_value(c, "bucket-credentials", "");
 	struct s3_credentials credentials;
-	const char *why = s3_parse_credentials_file(str_of(convert_csv(hosts_read(path))), &credentials);
+	const char *why = s3_parse_credentials_file(str_of(credentials_csv_convert(hosts_read(path))), &credentials);
 
 	if (why)
 		hosts_fail(CLI_USAGE, "this file has no credentials", hosts_format("%s: %s", path, why),

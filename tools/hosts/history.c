@@ -20,6 +20,11 @@ static bool decode_names(const json_t *array, struct hosts_names *ret)
 	return json_is_array(array);
 }
 
+bool history_is_too_new(const json_t *object)
+{
+	return json_integer_value(json_object_get(object, "format")) > FORMAT;
+}
+
 bool history_decode(json_t *object, struct history *ret)
 {
 	json_t *ids, *revoked;
@@ -27,9 +32,8 @@ bool history_decode(json_t *object, struct history *ret)
 
 	if (!object)
 		return true;
-	if (json_unpack(object, "{s:i}", "format", &format) == 0 && format > FORMAT)
-		hosts_fail(CLI_FAILED, "a newer release of Moldau wrote this history", NULL,
-			   "Use that release here too.");
+	if (history_is_too_new(object))
+		return false;
 	if (json_unpack(object, "{s:i, s:i, s:o, s:o}", "format", &format, "origin", &ret->origin, "ids", &ids,
 			"revoked", &revoked) != 0)
 		return false;

@@ -17,6 +17,8 @@ struct history {
 	struct hosts_names revoked;	/* common names of certificates */
 };
 
+/* Whether a later release has written it. */
+bool history_is_too_new(const json_t *object);
 /* A NULL object is an empty history. Returns false if it is damaged. */
 bool history_decode(json_t *object, struct history *ret);
 /* NULL for an empty history. */

@@ -6,7 +6,8 @@
 
 #include "base/strings.h"
 
-#define FORMAT 1
+#define FORMAT 2
+#define FORMAT_OF_HOST 1
 #define NAME_LENGTH_MAX 48		/* the CA's common name has it, and may have 64 characters */
 #define DNS_NAME_MAX 253
 #define DNS_LABEL_MAX 63
@@ -214,13 +215,14 @@ struct inventory *inventory_parse(const char *text, const char *source, int *ret
 	struct inventory *inventory = hosts_alloc(sizeof *inventory);
 	json_t *object = json_loads(text, JSON_REJECT_DUPLICATES, NULL);
 	json_int_t format = json_integer_value(json_object_get(object, "format"));
-	bool is_valid = format == FORMAT && decode(object, inventory);
+	bool is_too_new = format > FORMAT || history_is_too_new(json_object_get(object, "history"));
+	bool is_valid = format >= 1 && !is_too_new && decode(object, inventory);
 
 	if (is_valid && ret_node)
 		is_valid = json_unpack(object, "{s:i}", "node", ret_node) == 0 &&
 			   inventory_find_node(inventory, *ret_node);
 	json_decref(object);
-	if (format > FORMAT)
+	if (is_too_new)
 		hosts_fail(CLI_FAILED, "a newer release of Moldau wrote this file", source,
 			   "Use that release here too.");
 	if (!is_valid)
@@ -236,8 +238,9 @@ struct inventory *inventory_read(const char *path, int *ret_node)
 
 const char *inventory_encode(const struct inventory *inventory, int node)
 {
+	int format = node > 0 ? FORMAT_OF_HOST : FORMAT;
 	json_t *hosts = json_array();
-	json_t *object = json_pack("{s:i, s:s, s:s, s:s, s:b, s:i}", "format", FORMAT, "name", inventory->name, "id",
+	json_t *object = json_pack("{s:i, s:s, s:s, s:s, s:b, s:i}", "format", format, "name", inventory->name, "id",
 				   inventory->id, "profile", inventory->profile, "own_certificates",
 				   inventory->has_own_certificates, "last_node", inventory->last_node);
 

@@ -2,12 +2,14 @@
  * inventory.h - which hosts a cluster has. It is stored as cluster.json in the operator's directory, and with a member
  * "node" as host.json in each host's archive:
  *
- *   { "format": 1, "name": "shop", "id": "...", "profile": "shop", "own_certificates": false, "last_node": 3,
+ *   { "format": 2, "name": "shop", "id": "...", "profile": "shop", "own_certificates": false, "last_node": 3,
  *     "hosts": [{ "node": 1, "address": "10.0.0.1", "zone": "zone-1", "quorum": true, "founder": true }, ...] }
  *
  * A host that has moved also has "former_address". Both files have "revision" and "history" (history.h), and
  * cluster.json has "digest" and, while secrets are being replaced, "rotation". A host may have "bound_address" and
- * "adopted_settings". Release 0.6.0 skips the members that it does not know, so its hosts take these archives.
+ * "adopted_settings". Format 1 of cluster.json has no history, and release 0.6.0 must refuse format 2: it would write
+ * the directory back without the history and the revocations. host.json stays at format 1, with a history that has a
+ * number of its own, so that hosts of 0.6.0, which only copy that file, take these archives.
  */
 #ifndef TOOLS_HOSTS_INVENTORY_H
 #define TOOLS_HOSTS_INVENTORY_H

@@ -100,8 +100,18 @@ int hosts_reset_admin(const struct cli *c)
 
 /* ---- the phases ---- */
 
+/* Otherwise all hosts would restart twice, for secrets that anyone can read or for a last step that cannot succeed. */
+static void check_is_secured(const struct directory *d)
+{
+	if (!quorum_access_of_broker(directory_of_host(d, &d->inventory->hosts[0])).certificate)
+		hosts_fail(CLI_FAILED, "the quorum has no TLS, so anyone who reaches it could read new secrets",
+			   "Nothing was changed.", "Give it TLS first; see moldau-quorum(8).");
+	(void)administrator_require_name(d);
+}
+
 static void begin(const struct directory *d)
 {
+	check_is_secured(d);
 	signer_check_successor(d);
 	hosts_say(d->cli, "Step 1 of 5: the hosts get the directory's present files.");
 	install_all(d);
@@ -173,6 +183,8 @@ static void report(const struct directory *d)
 		hosts_say(c, "  Have your CA revoke the former certificates of the listeners.");
 	else
 		hosts_say(c, "  Give %s to the clients in place of the old CA.", directory_find_clients_ca(d));
+	if (!d->inventory->has_own_certificates && fs_exists(directory_file(d, DIRECTORY_CLIENTS_CA)))
+		hosts_say(c, "  If a root of yours has signed the old CA, have it revoke that CA.");
 	bucket_report_rotation(d);
 	hosts_say(c, "  Replace the copies of %s.", d->path);
 }

@@ -413,4 +413,12 @@ void signer_switch_to_successor(const struct directory *d)
 void signer_retire_predecessors(const struct directory *d)
 {
 	hosts_write(directory_file(d, HOSTS_CA), hosts_read(directory_file(d, DIRECTORY_NEXT_CA)));
+	if (!has_company_root(d))
+		return;
+	/* Clients that got the old CA with this file would accept a thief who poses as a broker. */
+	const char *root = hosts_adopt(cert_os_extract_root(hosts_read(directory_file(d, DIRECTORY_NEXT_CA_KEY))));
+
+	if (!root)
+		hosts_fail(CLI_FAILED, "this file is damaged", directory_file(d, DIRECTORY_NEXT_CA_KEY), NULL);
+	hosts_write(directory_file(d, DIRECTORY_CLIENTS_CA), root);
 }

@@ -2,12 +2,14 @@
 #include "os/crypto/revocation_os.h"
 
 #include <openssl/ssl.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/strings.h"
 
-#define LINE_BYTES 256
+#define NAME_BYTES 256
 
 /* The slot in which a context owns its names: a memory BIO with one name a line. */
 static int names_slot;
@@ -25,7 +27,7 @@ static void allocate_slot(void)
 
 static bool is_revoked(BIO *names, const X509 *certificate)
 {
-	char common_name[LINE_BYTES], *lines = NULL;
+	char common_name[NAME_BYTES], *lines = NULL;
 	long len = BIO_get_mem_data(names, &lines);
 
 	if (X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), NID_commonName, common_name,
@@ -47,24 +49,41 @@ static int verify_peer(X509_STORE_CTX *check, void *names)
 	return 0;
 }
 
-int revocation_os_load(SSL_CTX *context, const char *path)
+/* NULL: the file cannot be read to its end. A part of the names would let the other holders in. */
+static BIO *read_names(const char *path)
 {
-	static CRYPTO_ONCE once = CRYPTO_ONCE_STATIC_INIT;
-	BIO *file = BIO_new_file(path, "rb");
-	char line[LINE_BYTES];
+	FILE *file = fopen(path, "re");
+	char *line = NULL;
+	size_t capacity = 0;
 
 	if (!file)
-		return E_IO;
+		return NULL;
 	BIO *names = BIO_new(BIO_s_mem());
 
 	must(names != NULL);
-	while (BIO_gets(file, line, sizeof line) > 0) {
+	while (getline(&line, &capacity, file) >= 0) {
 		if (strncmp(line, REVOCATION_PREFIX, strlen(REVOCATION_PREFIX)) != 0)
 			continue;
 		line[strcspn(line, "\r\n")] = 0;
 		BIO_printf(names, "%s\n", line + strlen(REVOCATION_PREFIX));
 	}
-	BIO_free(file);
+	bool is_whole = feof(file) && !ferror(file);
+
+	free(line);
+	(void)fclose(file);
+	if (is_whole)
+		return names;
+	BIO_free(names);
+	return NULL;
+}
+
+int revocation_os_load(SSL_CTX *context, const char *path)
+{
+	static CRYPTO_ONCE once = CRYPTO_ONCE_STATIC_INIT;
+	BIO *names = read_names(path);
+
+	if (!names)
+		return E_IO;
 	bool is_kept = CRYPTO_THREAD_run_once(&once, allocate_slot) && SSL_CTX_set_ex_data(context, names_slot, names);
 
 	must(is_kept);

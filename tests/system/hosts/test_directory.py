@@ -250,6 +250,8 @@ def test_replaced_and_removed_hosts_are_revoked_once():
     b"[default]\naws_access_key_id = a\naws_secret_access_key = b/+\n",
     b"\xef\xbb\xbfAccess key ID,Secret access key\r\na,b/+\r\n",
     b"User name,Password,Access key ID,Secret access key,Console login link\nme,,a,b/+,https://example.com\n",
+    b'User name,Password,Access key ID,Secret access key\nme,"x,y;z",a,b/+\n',
+    b"User name,Password,Access key ID,Secret access key\nme,x;y,a,b/+\n",
     b"Access key ID;Secret access key\na;b/+\n",
     b'"Access key ID","Secret access key"\r"a","b/+"',
     "Access key ID,Secret access key\r\na,b/+\r\n".encode("utf-16")])
@@ -261,7 +263,8 @@ def test_an_archive_has_only_the_credentials_that_the_brokers_use(text):
 
 
 @pytest.mark.parametrize(("old", "new", "message"), [
-    ('"format": 1', '"format": 2', "newer release"), ('"node": 2', '"node": 1', "damaged"),
+    ('"format": 2', '"format": 3', "newer release"), ('"format": 1', '"format": 2', "newer release"),
+    ('"node": 2', '"node": 1', "damaged"),
     ('"ids": [', '"ids": [7,', "damaged"),
     ("127.72.0.2", "a\\nb=c", "damaged"), ("{", "", "damaged")])
 def test_a_damaged_inventory_is_refused(old, new, message):
@@ -269,3 +272,19 @@ def test_a_damaged_inventory_is_refused(old, new, message):
     inventory = Path("shop/cluster.json")
     inventory.write_text(inventory.read_text().replace(old, new))
     assert message in hosts("update", "shop", status=1).stderr
+
+
+def test_release_0_6_0_would_refuse_the_directory_and_take_the_archives():
+    hosts("init", "shop", *HOSTS)
+    assert json.loads(Path("shop/cluster.json").read_text())["format"] == 2
+    assert json.loads(archived(1, "host.json"))["format"] == 1
+
+
+@pytest.mark.parametrize(("setting", "message"), [("quorum.tls", "no TLS"), ("super.users", "no super user")])
+def test_a_rotation_that_could_not_secure_the_cluster_does_not_begin(setting, message):
+    hosts("init", "shop", *HOSTS)
+    path = Path("shop/host-1/broker.conf")
+    path.write_text(re.sub(rf"(?m)^{setting}.*\n", "", path.read_text()))
+    before = files()
+    assert message in hosts("rotate", "shop", "--ssh", "false %h", status=1).stderr
+    assert files() == before

@@ -80,6 +80,22 @@ def test_a_host_goes_back_from_a_change_with_which_it_does_not_replicate():
 
 
 @isolated_with_users
+def test_a_failure_does_not_bring_back_the_files_from_before_a_change_that_was_interrupted_long_ago():
+    world = World()
+    hosts = world.set_up(options=PATIENT)
+    hosts[0].run("mkdir /root/former && cp /etc/moldau/* /root/former")
+    moldau("hosts", "update", "shop", "--set", "log.retention.ms=999999999999")
+    install_all(hosts)
+    # What that installation leaves behind if it is interrupted in its last wait.
+    hosts[0].run("mv /root/former /etc/moldau/.former && touch -d '2 months ago' /etc/moldau/.former")
+    for host in hosts[1:]:
+        host.power_off()
+    hosts[0].run("MOLDAU_START_WAITS=no /etc/init.d/moldau-quorum restart")
+    assert "still waiting" in hosts[0].install("shop/host-1.tar", "--timeout", "3", check=False).stderr
+    assert "log.retention.ms=999999999999" in settings(hosts[0])
+
+
+@isolated_with_users
 def test_a_rotation_retires_every_secret_and_clients_with_the_old_ca_go_on():
     world = World()
     hosts = world.set_up(options=PATIENT)
@@ -234,6 +250,7 @@ def remove_history(directory):
     for path in Path(directory, "cluster.json"), *Path(directory).glob("host-*/host.json"):
         inventory = json.loads(path.read_text())
         del inventory["history"]
+        inventory["format"] = 1
         path.write_text(json.dumps(inventory))
     for number in 1, 2, 3:
         sh(f"tar -cf {directory}/host-{number}.tar -C {directory}/host-{number} .")

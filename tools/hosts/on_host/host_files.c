@@ -9,10 +9,12 @@
 #include <unistd.h>
 
 #include "base/strings.h"
+#include "os/clock_os.h"
 #include "os/disk/fs_os.h"
 
 #define FORMER HOSTS_ETC "/.former"
 #define FORMER_UNFINISHED FORMER ".new"
+#define FORMER_VALID_S 3600
 #define DAEMON_USER "moldau"
 
 static struct local_host changed_host;
@@ -162,7 +164,14 @@ static void go_back(void)
 
 bool host_files_are_unproven(void)
 {
-	return fs_exists(FORMER);
+	struct stat status;
+
+	if (stat(FORMER, &status) != 0)
+		return false;
+	int64_t age_s = clock_os()->wall_ms(clock_os()) / 1000 - status.st_mtime;
+
+	/* An interrupted change may have worked for months. A failure of today must not shorten the retention again. */
+	return age_s > -FORMER_VALID_S && age_s < FORMER_VALID_S;
 }
 
 void host_files_begin(const struct local_host *host, const struct hosts_files *files, bool is_repeated)
@@ -173,7 +182,7 @@ void host_files_begin(const struct local_host *host, const struct hosts_files *f
 	}
 	bool continues = is_repeated && host_files_are_unproven();
 
-	/* The files of an interrupted change that has worked since may be months old, with a shorter retention. */
+	/* The files of an interrupted change that works are the ones to go back to from the next change. */
 	if (!continues && local_host_is_ready(host))
 		keep_files(host, files);
 	changed_host = *host;
