@@ -1,6 +1,7 @@
 /* store.c - in place of control/store/store.c: batches are committed late, not while the disk is full, or never. */
 #include "control/store/store.h"
 
+#include "control/store/backup.h"
 #include "world.h"
 
 struct state_store {
@@ -97,6 +98,8 @@ void model_store_back_up(void)
 	json_object_foreach(committed[STORE_OPERATIONS], id, record)
 		if (json_object_get(record, "specBefore"))
 			return;
+	if (backup_must_wait_for(model_store_cluster()))
+		return;
 	note("operator: makes a backup");
 	for (int table = 0; table < STORE_TABLES_N; table++)
 		backup[table] = json_deep_copy(committed[table]);

@@ -122,6 +122,11 @@ static bool is_change_in_progress(const char *path, const json_t *record)
 		(is_whole && strcmp(operation_record_get_status(record), "IN_PROGRESS") == 0));
 }
 
+bool backup_must_wait_for(const json_t *cluster)
+{
+	return json_object_get(cluster, "configurationIsDue") != NULL;
+}
+
 static bool collect_records(json_t *nodes, json_t *records, char *why)
 {
 	const char *path;
@@ -138,6 +143,10 @@ static bool collect_records(json_t *nodes, json_t *records, char *why)
 		if (is_change_in_progress(path, json_object_get(records, path))) {
 			snprintf(why, CONTROL_WHY_BYTES, "a cluster is being changed; try again after its %.100s",
 				 operation_record_get_type(json_object_get(records, path)));
+			return false;
+		}
+		if (find_table(path) == STORE_CLUSTERS && backup_must_wait_for(json_object_get(records, path))) {
+			snprintf(why, CONTROL_WHY_BYTES, "a cluster's settings are being written; try again");
 			return false;
 		}
 	}

@@ -17,6 +17,8 @@ bool backup_create(struct loop_os *loop, const struct store_address *store, cons
 /* An interrupted restore can be repeated. Replicas that use the store exit or stand by, and then load it anew. */
 bool backup_restore(struct loop_os *loop, const struct store_address *store, json_t *backup, char *why);
 
+/* Of a cluster's record: after a restore, its pending write of the live settings would replace newer ones. */
+bool backup_must_wait_for(const json_t *cluster);
 /* A new object: the backup in this file. NULL: why has the reason. */
 json_t *backup_load(const char *path, char *why);
 /* A new object: the backup that has these records. */

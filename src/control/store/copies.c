@@ -143,7 +143,7 @@ static bool keep_settled_record(const struct copier *c, const struct cluster *cl
 	snprintf(path, sizeof path, STORE_ROOT "/%s/%s", store_table_names[STORE_CLUSTERS], cluster->id);
 	if (cluster_is_in_state(cluster, "CREATING") || cluster_is_in_state(cluster, "DELETING"))
 		json_object_del(records, path);
-	else if (is_being_changed(cluster))
+	else if (is_being_changed(cluster) || backup_must_wait_for(cluster->record))
 		return json_object_set(records, path, json_object_get(c->records, path)) == 0;
 	return true;
 }
