@@ -140,6 +140,8 @@ static void begin_event(void)
 		note("operator: changes the pod template");
 		count(C_TEMPLATE_CHANGE);
 		policies.template = (policies.template / QUALITIES + 1) * QUALITIES + (int)rng_below(&policies.rng, 4);
+		if (w.has_backup)	/* its cluster is still to be created, so no revision has served */
+			policies.template -= policies.template % QUALITIES;
 		if (rng_below(&policies.rng, 2) == 0)
 			policies.image = policies.template;
 		control_crash(rng_below(&policies.rng, 3 * SECOND));
