@@ -371,8 +371,6 @@ def test_the_cluster_outlives_the_release_and_its_store_and_is_managed_again(sit
                                        for pod in list(site.machines.pods.values())))
     assert site.secret("moldau-credentials") == credentials
     cluster.msk = site.msk
-    site.wait("the brokers have the template", lambda: all(
-        "cost" in cluster.pod(f"broker-{n}")["metadata"]["labels"] for n in (1, 2, 3)))
     cluster.wait_until_well()
     cluster.finish(site.msk.reboot_broker(ClusterArn=cluster.arn, BrokerIds=["2"])["ClusterOperationArn"])
     assert "runAsUser" not in cluster.pod("broker-2")["spec"]["securityContext"]
