@@ -60,7 +60,7 @@ static int deliver_group(struct pass *pass)
 		pass->partition->cursor = last->offset + 1;
 		delivery_note_change(ch);
 	}
-	pass->partition->waits_for_registry = done < n;
+	pass->partition->wait = ch->rows.wait;
 	if (done < n)
 		return STOPPED;
 	advance_cursor(pass, pass->end);
@@ -224,7 +224,7 @@ int batches_read(struct channel *ch, const struct fetched *fetched)
 
 	ch->status.bytes_in += (int64_t)left;
 	ch->reading.group_n = 0;
-	pass.partition->waits_for_registry = false;
+	pass.partition->wait = ROWS_NO_WAIT;
 	if (!pass.partition->is_verified && pass.position->checksum == NO_CHECKSUM) {
 		if (!accept_evidence(&pass, EVIDENCE_NONE))
 			return OK;

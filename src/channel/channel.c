@@ -13,8 +13,6 @@
 
 #include "base/minmax.h"
 #include "base/mutant.h"
-#include "base/strings.h"
-#include "base/vector.h"
 #include "channel/channel_in.h"
 #include "channel/iceberg/table.h"
 #include "channel/objects.h"
@@ -28,6 +26,7 @@
 struct runner {
 	struct channel ch;
 	bool doubts_history;
+	bool has_redelivered;		/* or else two processes with different tokens would take turns for ever */
 	int64_t loaded_ms, group_due_ms, maintenance_due_ms;
 };
 
@@ -53,82 +52,7 @@ static void commit_to_group(struct runner *r)
 		(void)status_fail(ch, CONCERN_GROUP, CHANNEL_GROUP_UNWRITABLE);
 }
 
-/* The series that this very channel has delivered to before, or "". One of the same name has another id. */
-static int find_earlier_series(struct channel *ch, char ret[PROGRESS_ID_BYTES])
-{
-	char note[SOURCE_NOTE_BYTES];
-
-	memcpy(ret, ch->base.series, PROGRESS_ID_BYTES);
-	if (ret[0])
-		return OK;
-	int err = ch->ports.source->calls->read_note(ch->ports.source, note, ch->why);
-
-	/* A channel that may not use its group has never left a note there. */
-	if (err == E_PERM)
-		return OK;
-	if (err != OK)
-		return status_fail(ch, CONCERN_CLUSTER, CHANNEL_CLUSTER_UNAVAILABLE);
-	struct str series = str_of(note);
-
-	if (str_is(str_next_field(&series, '/'), ch->settings->id) && series.len == PROGRESS_ID_BYTES - 1)
-		memcpy(ret, series.p, PROGRESS_ID_BYTES);
-	return OK;
-}
-
 /* ---- opening ---- */
-
-static int store_first_progress(struct channel *ch, int64_t start)
-{
-	struct offset_query *starts = NULL;
-	char letters[OBJECT_URL_BYTES];
-	int err = ch->destination->calls->prepare(ch);
-
-	files_locate_letters(ch, letters);
-	/* Whoever creates the channel is to learn of this, and not whoever is on call at its first dead letter. */
-	if (err == OK)
-		err = objects_try_location(ch, letters);
-	if (err == OK)
-		err = history_find_offsets(ch, start, &starts);
-	if (err == OK) {
-		channel_draw_id(ch, ch->next.series);
-		ch->next.topic_id = ch->topic.id;
-		for (int32_t i = 0; i < ch->topic.partitions; i++)
-			vector_append(ch->next.positions, ch->next.positions_n,
-				      position_at(starts[i].offset, starts[i].leader_epoch));
-		err = ch->destination->calls->bind(ch);
-	}
-	mem_free(starts);
-	return err == OK ? delivery_commit(ch) : err;
-}
-
-/*
- * The destination has no progress. If it had one, starting again would either double the records that are left there,
- * or fill a table that its owner has dropped.
- */
-static int start_series(struct channel *ch, const struct stored *stored)
-{
-	const struct channel_settings *settings = ch->settings;
-	char lost[PROGRESS_ID_BYTES];
-	int err = OK;
-
-	memcpy(lost, stored->lost_series, sizeof lost);
-	if (!lost[0])
-		err = find_earlier_series(ch, lost);
-	if (err != OK)
-		return err;
-	bool is_resumed = lost[0] && settings->resume_token && strcmp(settings->resume_token, lost) == 0;
-
-	if (lost[0] && !is_resumed && !mutant(STARTS_AGAIN)) {
-		(void)snprintf(ch->status.resume_token, sizeof ch->status.resume_token, "%s", lost);
-		return status_refuse(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_MISSING, "%s", settings->is_iceberg ?
-				     "the table was dropped, or replaced by one without the channel's progress" :
-				     "the object that has the channel's progress was deleted");
-	}
-	progress_release(&ch->base);
-	ch->last_number = stored->last_number;
-	delivery_begin(ch);
-	return store_first_progress(ch, is_resumed ? settings->resume_from : settings->start);
-}
 
 static int open_destination(struct runner *r)
 {
@@ -141,8 +65,11 @@ static int open_destination(struct runner *r)
 	r->loaded_ms = channel_now_ms(ch);
 	if (err != OK)
 		return err;
-	if (stored.progress.number == 0)
-		return described == OK ? start_series(ch, &stored) : described;
+	if (stored.progress.number == 0) {
+		err = described == OK ? start_series(ch, &stored) : described;
+		stored_release(&stored);
+		return err;
+	}
 	progress_release(&ch->base);
 	ch->base = stored.progress;
 	ch->last_number = stored.last_number;
@@ -167,6 +94,7 @@ static int open_channel(struct runner *r)
 	if (err != OK)
 		return err;
 	ch->status.has_started = true;
+	status_clear(ch, CONCERN_START);
 	status_clear(ch, CONCERN_DESTINATION);
 	status_clear(ch, CONCERN_COMMIT);
 	status_clear(ch, CONCERN_STORE);
@@ -195,11 +123,9 @@ static void maintain(struct runner *r)
 	files_locate_letters(ch, letters);
 	/* A channel without dead letters may have no right to list their location, and that is no problem. */
 	if (err == OK && objects_remove_orphans(ch, letters) != OK && ch->base.dead_letters > 0)
-		err = E_IO;
+		err = status_fail(ch, CONCERN_MAINTENANCE, CHANNEL_MAINTENANCE_FAILING);
 	if (err == OK)
 		status_clear(ch, CONCERN_MAINTENANCE);
-	else
-		(void)status_fail(ch, CONCERN_MAINTENANCE, CHANNEL_MAINTENANCE_FAILING);
 	r->maintenance_due_ms = channel_now_ms(ch) + interval_ms;
 }
 
@@ -211,7 +137,7 @@ static int reload(struct runner *r)
 
 	if (err == OK && !delivery_is_current(ch, &stored))
 		err = E_CONFLICT;
-	progress_release(&stored.progress);
+	stored_release(&stored);
 	r->loaded_ms = channel_now_ms(ch);
 	return err;
 }
@@ -245,6 +171,26 @@ static int commit(struct runner *r)
 	return OK;
 }
 
+/* The table is loaded first, since its owner may just have added the columns that the letters need. */
+static int redeliver_if_due(struct runner *r)
+{
+	struct channel *ch = &r->ch;
+	int err = OK;
+
+	if (!r->has_redelivered && redelivery_is_due(ch)) {
+		err = reload(r);
+		if (err == OK)
+			err = ch->destination->calls->bind(ch);
+		if (err == OK)
+			err = redelivery_run(ch);
+	}
+	if (err == OK) {
+		r->has_redelivered = true;
+		status_clear(ch, CONCERN_REDELIVERY);
+	}
+	return err;
+}
+
 static int deliver(struct runner *r)
 {
 	struct channel *ch = &r->ch;
@@ -273,7 +219,11 @@ static int deliver(struct runner *r)
 		return err == OK ? E_CLOSED : err;
 	if (channel_now_ms(ch) >= r->group_due_ms)
 		commit_to_group(r);
-	return ch->due_ms == 0 ? tend_destination(r, commits) : OK;
+	if (ch->due_ms == 0)
+		err = tend_destination(r, commits);
+	if (err != OK || ch->due_ms > 0)
+		return err;
+	return redeliver_if_due(r);
 }
 
 void channel_run(const struct channel_settings *settings, const struct channel_ports *ports)

@@ -24,6 +24,9 @@ struct channel_ports {
 	struct buckets *buckets;
 	struct catalog *catalog;	/* only for Iceberg */
 	struct decoder *decoder;	/* only with CONVERTER_SCHEMA */
+	struct decoder *key_decoder;	/* NULL: keys are not decoded */
+	/* Only with START_AT_GROUP: the topic with that group, and for Iceberg the control topic of its sink. */
+	struct source *start_group, *control_topic;
 };
 
 /* Runs until is_stopping(), and then tries once to commit what it has read. */

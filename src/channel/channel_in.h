@@ -18,17 +18,30 @@
 #include "channel/rows.h"
 #include "channel/status.h"
 
-/* What load() finds. */
+/* What load() finds. It starts zeroed. */
 struct stored {
 	struct progress progress;	/* number 0: there is none */
 	/* The highest number that was ever committed. After a rollback of the table it is above the progress's. */
 	int64_t last_number;
-	char lost_series[PROGRESS_ID_BYTES];	/* without a progress: a trace shows that this one was here; or "" */
+	size_t channels_n;		/* the names under which the table has a progress */
+
+	/* Without a progress: */
+	char lost_series[PROGRESS_ID_BYTES];	/* a trace shows that this one was here; or "" */
+	struct progress replaced;	/* that of a table which one with rows has replaced; number 0: none */
+	int64_t rows, rows_before;	/* of those two tables; -1: not known */
+	char doubt_token[RESUME_TOKEN_BYTES];	/* not "": it has rows that may be the topic's records */
 };
+
+static inline void stored_release(struct stored *stored)
+{
+	progress_release(&stored->progress);
+	progress_release(&stored->replaced);
+}
 
 struct destination {
 	const struct destination_calls *calls;
 	char location[CHANNEL_LOCATION_BYTES];	/* of the table or the objects; empty until it is known */
+	char progress_name[CHANNEL_NAME_MAX + 1];	/* the channel's, or that of the one which it continues */
 	size_t files_max;			/* of a delivery */
 	enum time_partition partition;		/* of the table's present spec */
 	int32_t partition_column_id;
@@ -37,8 +50,15 @@ struct destination {
 struct destination_calls {
 	/* One attempt. Without `adopts` it only looks, and leaves what the other calls work on as it is. */
 	int (*load)(struct channel *ch, bool adopts, struct stored *ret);
-	/* After a load() without a progress: makes the table, or checks the bucket. E_CONFLICT: load again. */
+	/*
+	 * After a load() without a progress. E_CONFLICT: another name has a progress for this topic, which is now this
+	 * channel's too, so load again. May be NULL.
+	 */
+	int (*inherit)(struct channel *ch);
+	/* After that: makes the table, or checks the bucket. E_CONFLICT: load again. */
 	int (*prepare)(struct channel *ch);
+	/* Before a start at a group's offsets: whether the destination has all that they cover. May be NULL. */
+	int (*check_takeover)(struct channel *ch);
 	/* Before a delivery, while no file is open: calls rows_set_columns(). */
 	int (*bind)(struct channel *ch);
 	/* Stores these columns in place of those that came from values, and binds again. No file is open. */
@@ -49,7 +69,7 @@ struct destination_calls {
 	int (*commit)(struct channel *ch);
 	/* Forgets the delivery's files, whether they were committed or not. */
 	void (*end_delivery)(struct channel *ch);
-	/* Between deliveries. It makes one attempt, and returns a port's error, with ch->why. That stops nothing. */
+	/* Between deliveries. It makes one attempt. E_AGAIN: a problem says what has failed, which stops nothing. */
 	int (*maintain)(struct channel *ch);
 	void (*free)(struct destination *destination);
 };
@@ -60,7 +80,8 @@ struct channel {
 	struct destination *destination;
 
 	struct progress base;		/* as it is stored */
-	int64_t last_number;		/* as in struct stored */
+	int64_t last_number;		/* this and the next: as in struct stored */
+	size_t channels_n;
 	struct progress next;		/* as it will be after the delivery */
 	int64_t due_ms;			/* when the delivery is to be committed; 0: it has nothing yet */
 
@@ -114,6 +135,19 @@ int history_check(struct channel *ch);
 bool history_is_resumed(const struct channel *ch);
 /* The offsets of a time, SOURCE_EARLIEST or SOURCE_LATEST, for each of the topic's partitions; mem_free() them. */
 int history_find_offsets(struct channel *ch, int64_t time_ms, struct offset_query **ret);
+/* Whether another channel's progress is about this topic. It overwrites ch->next. */
+int history_is_same_topic(struct channel *ch, const struct progress *other, bool *ret);
+
+/* ---- start.c ---- */
+
+/* Stores the first progress of a destination that has none. */
+int start_series(struct channel *ch, const struct stored *stored);
+
+/* ---- redelivery.c ---- */
+
+bool redelivery_is_due(const struct channel *ch);
+/* While the delivery is empty. It commits what it has delivered. */
+int redelivery_run(struct channel *ch);
 
 struct destination *s3_destination_new(const struct channel_settings *settings);
 

@@ -2,8 +2,11 @@
 #include "auth/json.h"
 #include "base/assert.h"
 #include "channel/channel_in.h"
+#include "schema/column_default.h"
 
 #define HEADER_IDS 3			/* the list's element, and its two fields */
+#define TYPE_COLUMN "kafka_value_type"
+#define KEY_COLUMN "kafka_key_fields"
 
 /* In the order in which rows.c writes them. Iceberg reserves names such as _partition for itself. */
 enum own_column { OWN_PARTITION,
@@ -16,7 +19,7 @@ enum own_column { OWN_PARTITION,
 
 static const char *const own_names[] = {
 	"kafka_partition",
-	"kafka_offset",
+	ROWS_OFFSET_COLUMN,
 	ROWS_TIMESTAMP_COLUMN,
 	"kafka_key",
 	"kafka_headers",
@@ -92,6 +95,29 @@ int rows_make_columns(struct channel *ch, struct table_columns *ret)
 	return OK;
 }
 
+/* A table that was made before the topic's first schema gets that one's columns in any case. */
+bool rows_may_evolve(const struct channel *ch)
+{
+	return ch->settings->may_evolve || ch->rows.value_columns_n == 0;
+}
+
+void rows_add_type_column(struct table_columns *columns)
+{
+	json_array_append_new(columns->fields, make_field(++columns->last_id, TYPE_COLUMN, json_string("string")));
+}
+
+void rows_wrap_key_columns(const struct channel *ch, struct table_columns *columns)
+{
+	json_t *type = json_pack("{ss so}", "type", "struct", "fields", columns->fields);
+	json_t *column = json_copy(ch->rows.key_column);
+
+	if (column)
+		json_object_set_new(column, "type", type);
+	else
+		column = make_field(++columns->last_id, KEY_COLUMN, type);
+	columns->fields = json_pack("[o]", column);
+}
+
 static ptrdiff_t find_index(const json_t *fields, json_int_t id)
 {
 	for (size_t i = 0; i < json_array_size(fields); i++)
@@ -162,7 +188,9 @@ static int check_value_columns(struct channel *ch, const json_t *fields)
 	for (size_t i = 0; ch->settings->converter != CONVERTER_SCHEMA && i < json_array_size(fields); i++) {
 		const json_t *field = json_array_get(fields, i);
 
-		if (!is_own_field(ch, field) && json_is_true(json_object_get(field, "required")))
+		if (is_own_field(ch, field) || json_object_get(field, "write-default"))
+			continue;
+		if (json_is_true(json_object_get(field, "required")))
 			return status_refuse(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_UNUSABLE,
 					     "the column %s is required, and a channel without a schema has no value "
 					     "for it",
@@ -182,6 +210,70 @@ static void find_time_column(struct channel *ch)
 	must(rows->time_column >= 0);
 }
 
+/* NULL: the table has no such column, or one of values has the name. */
+static json_t *find_own_field(const json_t *fields, const char *name, const char *kind)
+{
+	json_t *field = find_field(fields, name);
+	const json_t *type = json_object_get(field, "type");
+
+	if (json_is_object(type))
+		type = json_object_get(type, "type");
+	return str_is(str_of(json_string_value(type)), kind) ? field : NULL;
+}
+
+/* Appends the channel's own columns to `own`, in the order of a row, and all others to `values`. */
+static void sort_columns(struct channel *ch, const json_t *fields, json_t *own, json_t *values)
+{
+	struct rows *rows = &ch->rows;
+	json_t *type_column = find_own_field(fields, TYPE_COLUMN, "string");
+
+	rows->has_type_column = type_column != NULL;
+	rows->lacks_type_column = !find_field(fields, TYPE_COLUMN);
+	rows->key_column = find_own_field(fields, KEY_COLUMN, "struct");
+	for (enum own_column column = 0; column < count_own_columns(ch); column++)
+		json_array_append(own, find_field(fields, own_names[column]));
+	if (type_column)
+		json_array_append(own, type_column);
+	if (rows->key_column)
+		json_array_append(own, rows->key_column);
+	for (size_t i = 0; i < json_array_size(fields); i++) {
+		json_t *field = json_array_get(fields, i);
+
+		if (!is_own_field(ch, field) && field != type_column && field != rows->key_column)
+			json_array_append(values, field);
+	}
+	rows->value_columns_n = json_array_size(values);
+}
+
+static void bind_keys(struct channel *ch, const struct table_columns *columns)
+{
+	const json_t *column = ch->rows.key_column;
+	const json_t *type = json_object_get(column, "type");
+	json_t *fields = column ? json_incref(json_object_get(type, "fields")) : json_array();
+	/* Who has asked for the keys gets their first columns in any case. */
+	bool may_evolve = ch->settings->may_evolve || (!column && ch->settings->key_converter == KEYS_BY_SCHEMA);
+
+	/* The catalog would refuse a second column of that name for ever. */
+	if (!column && find_field(columns->fields, KEY_COLUMN))
+		may_evolve = false;
+	ch->ports.key_decoder->calls->set_columns(ch->ports.key_decoder,
+						  &(struct table_columns){ fields, columns->last_id }, may_evolve);
+	json_decref(fields);
+}
+
+static void bind_decoders(struct channel *ch, const struct table_columns *columns, json_t *values)
+{
+	buf_reset(&ch->rows.absent_values);
+	for (size_t i = 0; i < json_array_size(values); i++)
+		(void)column_default_put(json_array_get(values, i), &ch->rows.absent_values);
+	if (ch->settings->converter == CONVERTER_SCHEMA)
+		ch->ports.decoder->calls->set_columns(ch->ports.decoder,
+						      &(struct table_columns){ values, columns->last_id },
+						      rows_may_evolve(ch));
+	if (ch->ports.key_decoder)
+		bind_keys(ch, columns);
+}
+
 int rows_set_columns(struct channel *ch, const struct table_columns *columns)
 {
 	struct rows *rows = &ch->rows;
@@ -194,28 +286,19 @@ int rows_set_columns(struct channel *ch, const struct table_columns *columns)
 		return err;
 	json_t *all = json_array(), *values = json_array();
 
-	for (enum own_column column = 0; column < count_own_columns(ch); column++)
-		json_array_append(all, find_field(columns->fields, own_names[column]));
-	for (size_t i = 0; i < json_array_size(columns->fields); i++)
-		if (!is_own_field(ch, json_array_get(columns->fields, i)))
-			json_array_append(values, json_array_get(columns->fields, i));
+	sort_columns(ch, columns->fields, all, values);
 	json_array_extend(all, values);
-	rows->value_columns_n = json_array_size(values);
 	if (!rows->schema || !json_equal(all, rows->columns) || columns->last_id != rows->last_id) {
-		/* A table that was made before the topic's first schema gets that one's columns in any case. */
-		bool may_evolve = ch->settings->may_evolve || rows->value_columns_n == 0;
-
 		parquet_schema_free(rows->schema);
 		rows->schema = parquet_schema_new(all, ch->settings->compression, ch->why);
-		if (rows->schema && ch->settings->converter == CONVERTER_SCHEMA)
-			ch->ports.decoder->calls->set_columns(ch->ports.decoder,
-							      &(struct table_columns){ values, columns->last_id },
-							      may_evolve);
+		if (rows->schema)
+			bind_decoders(ch, columns, values);
 	}
 	json_decref(values);
 	json_decref(rows->columns);
 	rows->columns = all;
 	rows->last_id = columns->last_id;
+	rows->version++;
 	if (!rows->schema)
 		return status_fail(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_UNUSABLE);
 	find_time_column(ch);

@@ -48,7 +48,7 @@ int channel_wait_to_repeat(struct channel *ch, unsigned failures)
 	/* The location of a dropped table may refuse uploads for ever. */
 	if (ch->destination->calls->load(ch, false, &stored) == OK && !delivery_is_current(ch, &stored))
 		err = E_CONFLICT;
-	progress_release(&stored.progress);
+	stored_release(&stored);
 	return err;
 }
 
@@ -91,6 +91,9 @@ bool delivery_is_current(const struct channel *ch, const struct stored *stored)
 {
 	/* After a commit and its rollback the progress is the same, but this delivery's number is taken. */
 	if (stored->last_number != ch->last_number)
+		return false;
+	/* Another name has begun at the same time, perhaps for the same topic. */
+	if (ch->base.number == 0 && stored->channels_n != ch->channels_n && !mutant(IGNORES_RIVAL_START))
 		return false;
 	return strcmp(stored->progress.delivery, ch->base.delivery) == 0;
 }

@@ -202,8 +202,8 @@ static int finish_letters(struct channel *ch)
 	must(!files->letters.bad);
 	files_locate_letters(ch, location);
 	date_format_compact(min(channel_wall_ms(ch), KEY_TIME_MS_MAX) / 1000, date);
-	(void)snprintf(url, sizeof url, "%s/%s/%s-%s-%lld%s", location, ch->settings->name, date, ch->next.delivery,
-		       (long long)files->letter_objects++, files_get_letter_extension(ch));
+	(void)snprintf(url, sizeof url, "%s/%s/%s-%s-%lld%s", location, ch->destination->progress_name, date,
+		       ch->next.delivery, (long long)files->letter_objects++, files_get_letter_extension(ch));
 	if (has_letters_in_table(ch))
 		wrap_letters(&files->letters);
 	files->finished_n++;

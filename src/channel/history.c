@@ -128,7 +128,7 @@ static int suspend(struct channel *ch, const struct findings *findings)
 			     (long long)ch->next.positions[findings->first_diverged].last, findings->first_diverged);
 }
 
-int history_check(struct channel *ch)
+static int collect_evidence(struct channel *ch)
 {
 	int64_t deadline_ms = channel_now_ms(ch) + CHECK_MS;
 	int err = OK;
@@ -136,6 +136,27 @@ int history_check(struct channel *ch)
 	reading_restart(ch, true);
 	while (err == OK && count_evidence(ch).pending > 0 && channel_now_ms(ch) < deadline_ms)
 		err = channel_is_stopping(ch) ? E_CLOSED : reading_poll(ch, POLL_MS);
+	return err;
+}
+
+/* After a mirror's promotion or a restore the id is another, and only the records tell. */
+int history_is_same_topic(struct channel *ch, const struct progress *other, bool *ret)
+{
+	*ret = !uuid_is_zero(&other->topic_id) && uuid_eq(&other->topic_id, &ch->topic.id);
+	if (*ret)
+		return OK;
+	progress_copy(&ch->next, other);
+	if (collect_evidence(ch) != OK)
+		return E_AGAIN;
+	struct findings findings = count_evidence(ch);
+
+	*ret = findings.same > 0;
+	return *ret || findings.pending == 0 ? OK : E_AGAIN;
+}
+
+int history_check(struct channel *ch)
+{
+	int err = collect_evidence(ch);
 	struct findings findings = count_evidence(ch);
 	bool has_new_id = !uuid_eq(&ch->topic.id, &ch->base.topic_id);
 	bool is_unrelated = has_new_id && findings.same == 0 && !mutant(IGNORES_TOPIC_ID);

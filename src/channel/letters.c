@@ -40,16 +40,21 @@ static void put_base64(struct buf *line, struct bytes value)
 	buf_u8(line, '"');
 }
 
+static void begin_line(const struct channel *ch, struct buf *line, const char *kind, const char *topic_id)
+{
+	buf_init(line, INT32_MAX);
+	buf_put_str(line, STR("{\"kind\":"));
+	json_text_put_string(line, str_of(kind));
+	put_text(line, "topic", ch->settings->topic);
+	put_text(line, "topic_id", topic_id);
+}
+
 static void begin_letter(const struct channel *ch, struct buf *line, const char *kind, int32_t partition)
 {
 	char topic_id[UUID_TEXT + 1];
 
-	buf_init(line, INT32_MAX);
-	buf_put_str(line, STR("{\"kind\":"));
-	json_text_put_string(line, str_of(kind));
 	uuid_text(&ch->next.topic_id, topic_id);
-	put_text(line, "topic", ch->settings->topic);
-	put_text(line, "topic_id", topic_id);
+	begin_line(ch, line, kind, topic_id);
 	put_number(line, "partition", partition);
 }
 
@@ -91,7 +96,7 @@ int letters_add_record(struct channel *ch, int32_t partition, const struct batch
 {
 	struct buf line;
 
-	begin_letter(ch, &line, "record", partition);
+	begin_letter(ch, &line, LETTER_RECORD, partition);
 	put_number(&line, "offset", record->offset);
 	put_number(&line, "timestamp", record->timestamp);
 	put_name(&line, "key");
@@ -128,4 +133,15 @@ int letters_add_restart(struct channel *ch, int32_t partition, int64_t old_offse
 	put_number(&line, "old_offset", old_offset);
 	put_number(&line, "offset", new_offset);
 	return end_letter(ch, &line, "an operator has resumed the channel after its topic was replaced or cut back");
+}
+
+int letters_add_receipt(struct channel *ch, const struct letter *letter)
+{
+	struct buf line;
+
+	begin_line(ch, &line, LETTER_RECEIPT, letter->topic_id);
+	put_number(&line, "partition", letter->partition);
+	put_number(&line, "offset", letter->offset);
+	ch->next.redelivered++;
+	return end_letter(ch, &line, "the record has been delivered after all");
 }

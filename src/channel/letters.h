@@ -2,9 +2,22 @@
 #ifndef CHANNEL_LETTERS_H
 #define CHANNEL_LETTERS_H
 
+#include <jansson.h>
+
 #include "wire/batch.h"
 
+#define LETTER_RECORD "record"
+#define LETTER_RECEIPT "redelivered"
+
 struct channel;
+
+struct letter {				/* of one of those kinds; it is valid during the callback */
+	bool is_receipt;
+	const char *topic_id;
+	int32_t partition;
+	int64_t offset;
+	struct batch_record record;	/* unless it is a receipt */
+};
 
 /* For a record that cannot be converted. */
 int letters_add_record(struct channel *ch, int32_t partition, const struct batch_record *record, const char *reason);
@@ -12,5 +25,17 @@ int letters_add_record(struct channel *ch, int32_t partition, const struct batch
 int letters_add_gap(struct channel *ch, int32_t partition, int64_t first, int64_t end, const char *reason);
 /* For a partition that an operator has resumed. new_offset is -1 if the topic no longer has the partition. */
 int letters_add_restart(struct channel *ch, int32_t partition, int64_t old_offset, int64_t new_offset);
+/* For a letter whose record is a row of this delivery. */
+int letters_add_receipt(struct channel *ch, const struct letter *letter);
+
+/* ---- letters_reader.c. These make one attempt, and return a bucket's error with ch->why. ---- */
+
+/* Appends the URLs of all published files to an empty array. */
+int letters_list_files(struct channel *ch, json_t *ret_urls);
+/* Calls on_letter() for its records and receipts. E_BAD: it is damaged, which may show only after some calls. */
+int letters_read_file(struct channel *ch, const char *url, void (*on_letter)(void *ctx, const struct letter *letter),
+		      void *ctx);
+/* The same for a file's content, which is lines of JSON, or Parquet. False: it is damaged. */
+bool letters_parse_file(struct bytes content, void (*on_letter)(void *ctx, const struct letter *letter), void *ctx);
 
 #endif

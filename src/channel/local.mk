@@ -4,14 +4,17 @@ src_channel_libchannel_a_SOURCES = %D%/ports.h %D%/source.h %D%/key_template.c %
 	%D%/settings.c %D%/settings.h %D%/progress.c %D%/progress.h %D%/channel.c %D%/channel.h %D%/channel_in.h \
 	%D%/delivery.c %D%/history.c %D%/reading.c %D%/reading.h %D%/batches.c %D%/rows.c %D%/rows.h %D%/columns.c \
 	%D%/files.c %D%/files.h %D%/letters.c %D%/letters.h %D%/objects.c %D%/objects.h %D%/status.c %D%/status.h \
-	%D%/s3_destination.c %D%/iceberg/table.c %D%/iceberg/table.h %D%/iceberg/append.c %D%/iceberg/maintenance.c \
-	%D%/iceberg/metadata.c %D%/iceberg/metadata.h
+	%D%/s3_destination.c %D%/start.c %D%/redelivery.c %D%/letters_reader.c %D%/decoding.c \
+	%D%/iceberg/table.c %D%/iceberg/table.h %D%/iceberg/append.c %D%/iceberg/maintenance.c \
+	%D%/iceberg/metadata.c %D%/iceberg/metadata.h %D%/iceberg/expiry.c %D%/iceberg/expiry.h %D%/iceberg/stored.c \
+	%D%/iceberg/snapshot.c %D%/iceberg/letters_tag.c %D%/iceberg/sink.c
 src_channel_libchannel_a_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS)
 
 sbin_PROGRAMS += moldau-channel
 moldau_channel_SOURCES = tools/channel/main.c tools/channel/kafka_source.c tools/channel/kafka_source.h \
-	tools/channel/kafka_source_in.h tools/channel/kafka_fetch.c tools/channel/status_server.c \
-	tools/channel/status_server.h tools/client_config.c tools/cli.c tools/printable.c tools/profile/aws_settings.c
+	tools/channel/kafka_source_in.h tools/channel/kafka_fetch.c tools/channel/kafka_group.c \
+	tools/channel/status_server.c tools/channel/status_server.h \
+	tools/client_config.c tools/cli.c tools/printable.c tools/profile/aws_settings.c
 moldau_channel_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS)
 moldau_channel_LDADD = src/channel/libchannel.a $(REMOTE_LIBS) $(DECODER_LIBS) $(LAKE_LIBS) $(SCHEMA_LIBS) \
 	$(CLIENT_LIBS) $(STORE_LIBS) $(OS_LIBS) src/ipc/libipc.a src/wire/libwire.a src/wire/libcodec.a $(CONF_LIBS) \

@@ -4,8 +4,6 @@
 
 #include "channel/ports.h"
 
-#define OBJECTS_LISTED_MAX 1000
-
 struct channel;
 
 /* Results are those of channel_in.h. */

@@ -46,8 +46,8 @@ struct buckets_calls {
 		    char *why);
 	/* OK also if there is no such object. */
 	int (*remove)(struct buckets *buckets, const char *url, char *why);
-	/* Appends to an array the URLs of the first 1,000 objects that begin with `prefix`, sorted, in its scheme. */
-	int (*list)(struct buckets *buckets, const char *prefix, json_t *ret_urls, char *why);
+	/* Appends to an array the URLs of the first `limit` objects that begin with `prefix`, sorted, in its scheme. */
+	int (*list)(struct buckets *buckets, const char *prefix, size_t limit, json_t *ret_urls, char *why);
 };
 
 /* ---- the table in Iceberg's REST catalog ---- */
@@ -76,10 +76,13 @@ struct catalog_calls {
 
 struct decoding {
 	struct bytes value;		/* not null */
-	struct bytes schema_header;	/* the record's last header __value_schema_id, or null */
+	struct bytes schema_header;	/* the record's last header with the schema's id, or null */
 	/* Results; they are valid until the next call. */
-	struct bytes row;		/* lake/row.h; null: the value cannot be converted, now or later */
+	struct bytes row;		/* lake/row.h; null: the value cannot be converted */
 	const char *reason;		/* why not */
+	bool is_unfit;			/* nothing is wrong with the value, but the table has no column that holds it */
+	const char *type;		/* with a row: the name of its record or message; NULL or "": it has none */
+	bool is_alternative;		/* its schema is a choice among several types */
 };
 
 struct table_columns {

@@ -7,7 +7,9 @@
 #include "auth/json.h"
 #include "base/strings.h"
 #include "base/vector.h"
+#include "channel/settings.h"
 
+#define FIRST_FORMAT 1
 /* So large that nothing reaches it, and so small that adding to it cannot overflow. */
 #define NUMBER_MAX (INT64_MAX - (INT64_C(1) << 40))
 
@@ -23,6 +25,7 @@ static const struct {
 	{ "objects", offsetof(struct progress, objects) },
 	{ "last_letter_ms", offsetof(struct progress, last_letter_ms) },
 	{ "last_gap_ms", offsetof(struct progress, last_gap_ms) },
+	{ "redelivered", offsetof(struct progress, redelivered) },
 	{ "snapshot_id", offsetof(struct progress, snapshot_id) },
 	{ "snapshot_sequence", offsetof(struct progress, snapshot_sequence) },
 };
@@ -41,7 +44,8 @@ void progress_write(const struct progress *progress, struct buf *out)
 							   (json_int_t)p->checksum, p->epoch));
 	}
 	uuid_text(&progress->topic_id, topic_id);
-	json_t *j = json_pack("{si ss ss ss so}", "format", PROGRESS_FORMAT, "series", progress->series, "delivery",
+	int format = progress->redelivered > 0 || progress->redelivery[0] ? PROGRESS_FORMAT : FIRST_FORMAT;
+	json_t *j = json_pack("{si ss ss ss so}", "format", format, "series", progress->series, "delivery",
 			      progress->delivery, "topic_id", topic_id, "offsets", positions);
 
 	for (size_t i = 0; i < NUMBERS; i++) {
@@ -53,6 +57,10 @@ void progress_write(const struct progress *progress, struct buf *out)
 	}
 	if (progress->last_gap[0])
 		json_object_set_new(j, "last_gap", json_string(progress->last_gap));
+	if (progress->redelivery[0])
+		json_object_set_new(j, "redelivery", json_string(progress->redelivery));
+	if (progress->redelivery_refusal[0])
+		json_object_set_new(j, "redelivery_refusal", json_string(progress->redelivery_refusal));
 	if (json_array_size(progress->unpublished) > 0)
 		json_object_set(j, "unpublished", progress->unpublished);
 	if (progress->columns.fields) {
@@ -73,6 +81,18 @@ static bool read_id(const json_t *j, const char *name, char ret[PROGRESS_ID_BYTE
 		if (hex_digit_value(text.p[i]) < 0)
 			return false;
 	memcpy(ret, text.p, PROGRESS_ID_BYTES);
+	return true;
+}
+
+static bool read_text(const json_t *j, const char *name, char *ret, size_t cap)
+{
+	struct str text = json_member_str(j, name);
+
+	if (text.len <= 0)
+		return true;
+	if ((size_t)text.len >= cap)
+		return false;
+	memcpy(ret, text.p, (size_t)text.len);
 	return true;
 }
 
@@ -111,7 +131,7 @@ static bool read_unpublished(json_t *list, struct progress *ret)
 	return true;
 }
 
-static bool read_members(json_t *j, struct progress *ret)
+static bool read_identity(const json_t *j, struct progress *ret)
 {
 	for (size_t i = 0; i < NUMBERS; i++) {
 		const json_t *member = json_object_get(j, numbers[i].name);
@@ -121,33 +141,42 @@ static bool read_members(json_t *j, struct progress *ret)
 			return false;
 		memcpy((char *)ret + numbers[i].at, &value, sizeof value);
 	}
-	struct str gap = json_member_str(j, "last_gap");
+	return ret->number >= 1 && read_id(j, "series", ret->series) && read_id(j, "delivery", ret->delivery);
+}
+
+static bool read_members(json_t *j, struct progress *ret)
+{
 	json_t *columns = json_object_get(j, "columns");
 	json_int_t last_column_id = json_integer_value(json_object_get(j, "last_column_id"));
 
-	if (gap.len >= PROGRESS_GAP_BYTES || last_column_id < 0 || last_column_id > INT32_MAX / 2)
+	if (last_column_id < 0 || last_column_id > INT32_MAX / 2)
 		return false;
-	if (gap.len > 0)
-		memcpy(ret->last_gap, gap.p, (size_t)gap.len);
+	if (!read_text(j, "last_gap", ret->last_gap, sizeof ret->last_gap))
+		return false;
+	if (!read_text(j, "redelivery", ret->redelivery, sizeof ret->redelivery))
+		return false;
+	if (!read_text(j, "redelivery_refusal", ret->redelivery_refusal, sizeof ret->redelivery_refusal))
+		return false;
 	if (columns && !json_is_array(columns))
 		return false;
 	ret->columns = (struct table_columns){ json_incref(columns), (int32_t)last_column_id };
-	if (ret->number < 1 || !read_id(j, "series", ret->series) || !read_id(j, "delivery", ret->delivery))
-		return false;
 	if (!uuid_parse(json_member_str(j, "topic_id"), &ret->topic_id))
 		return false;
 	return read_positions(json_object_get(j, "offsets"), ret) &&
 	       read_unpublished(json_object_get(j, "unpublished"), ret);
 }
 
-bool progress_read(struct str text, struct progress *ret, char *why)
+static bool read_form(struct str text, bool may_be_summary, struct progress *ret, char *why)
 {
 	json_t *j = json_parse_object(text, NULL);
 	json_int_t format = json_integer_value(json_object_get(j, "format"));
 
 	*ret = (struct progress){ 0 };
-	bool is_valid = format == PROGRESS_FORMAT && read_members(j, ret);
+	bool is_summary = may_be_summary && format == PROGRESS_FORMAT && !json_object_get(j, "offsets");
+	bool is_valid = format >= FIRST_FORMAT && format <= PROGRESS_FORMAT && read_identity(j, ret);
 
+	if (is_valid && !is_summary)
+		is_valid = read_members(j, ret);
 	json_decref(j);
 	if (is_valid)
 		return true;
@@ -158,6 +187,42 @@ bool progress_read(struct str text, struct progress *ret, char *why)
 	else
 		(void)snprintf(why, CHANNEL_WHY_BYTES, "the channel's stored progress is damaged");
 	return false;
+}
+
+bool progress_read(struct str text, struct progress *ret, char *why)
+{
+	return read_form(text, false, ret, why);
+}
+
+bool progress_read_summary(struct str text, struct progress *ret, char *why)
+{
+	return read_form(text, true, ret, why);
+}
+
+json_t *progress_format_summary(const struct progress *progress)
+{
+	return json_sprintf("{\"format\":%d,\"series\":\"%s\",\"delivery\":\"%s\",\"number\":%lld}", PROGRESS_FORMAT,
+			    progress->series, progress->delivery, (long long)progress->number);
+}
+
+json_t *progress_format_link(const char *channel)
+{
+	must(channel_is_name(channel));
+	return json_sprintf("{\"format\":%d,\"continues\":\"%s\"}", PROGRESS_FORMAT, channel);
+}
+
+bool progress_read_link(struct str text, char *ret)
+{
+	/* A whole progress may have megabytes, and is not parsed for this. */
+	json_t *j = text.len <= 2 * CHANNEL_NAME_MAX ? json_parse_object(text, NULL) : NULL;
+	const char *name = json_member_str(j, "continues").p;
+	bool is_link = json_integer_value(json_object_get(j, "format")) == PROGRESS_FORMAT && name &&
+		       channel_is_name(name);
+
+	if (is_link)
+		memcpy(ret, name, strlen(name) + 1);
+	json_decref(j);
+	return is_link;
 }
 
 void progress_copy(struct progress *to, const struct progress *from)

@@ -1,18 +1,21 @@
 /*
  * progress.h - what a channel stores with its data in each commit (CHANNEL-1). No system calls.
  *
- * Its stored form is one line of JSON, channel progress 1.
+ * Its stored form is one line of JSON. Channel progress 2 adds to format 1 the members about dead letters that were
+ * delivered later, and two short forms for Iceberg: the summary, which only identifies a commit, and the link, which
+ * names the channel whose progress this one continues. A whole progress without the new members is written as format 1.
  */
 #ifndef CHANNEL_PROGRESS_H
 #define CHANNEL_PROGRESS_H
 
 #include "channel/ports.h"
 
-#define PROGRESS_FORMAT 1
+#define PROGRESS_FORMAT 2
 #define PROGRESS_ID_BYTES 17		/* 16 hexadecimal digits and the final 0 */
 #define PROGRESS_BYTES_MAX (32u << 20)
 #define PROGRESS_PARTITIONS_MAX 1000000
 #define PROGRESS_GAP_BYTES 200
+#define PROGRESS_TOKEN_BYTES 65
 #define NO_CHECKSUM (-1)
 
 /*
@@ -40,6 +43,9 @@ struct progress {			/* starts zeroed */
 	int64_t rows, dead_letters, missed_offsets, objects;
 	int64_t last_letter_ms, last_gap_ms;	/* 0: there was none */
 	char last_gap[PROGRESS_GAP_BYTES];
+	int64_t redelivered;			/* of the dead letters; they count as rows too */
+	char redelivery[PROGRESS_TOKEN_BYTES];	/* the token of the last one that has ended, or "" */
+	char redelivery_refusal[PROGRESS_GAP_BYTES];	/* why that one has delivered nothing, or "" */
 
 	struct table_columns columns;		/* only of Parquet in S3, which has no catalog; fields may be NULL */
 	int64_t snapshot_id, snapshot_sequence;	/* only in Iceberg: of the commit */
@@ -54,6 +60,15 @@ static inline struct position position_at(int64_t offset, int32_t epoch)
 void progress_write(const struct progress *progress, struct buf *out);
 /* False: it is damaged or from a later release, as why (CHANNEL_WHY_BYTES) says, and *ret is zeroed. */
 bool progress_read(struct str text, struct progress *ret, char *why);
+/* A new string, whose length does not depend on the partitions. */
+json_t *progress_format_summary(const struct progress *progress);
+/* As progress_read(), but of a summary, *ret has only the series, the delivery and the number, and no positions. */
+bool progress_read_summary(struct str text, struct progress *ret, char *why);
+/* A new string. */
+json_t *progress_format_link(const char *channel);
+/* False: the text is no link. ret has CHANNEL_NAME_MAX + 1 bytes. */
+bool progress_read_link(struct str text, char *ret);
+
 /* Replaces *to. */
 void progress_copy(struct progress *to, const struct progress *from);
 /* Leaves it zeroed. */

@@ -12,7 +12,7 @@
 #define BATCH_BYTES_MAX (256u << 20)	/* decompressed */
 #define PLAIN_BYTES_KEPT (4u << 20)
 #define RETRY_MS 200
-#define REGISTRY_RETRY_MS 1000
+#define WAIT_RETRY_MS 1000
 #define UNREADABLE_AFTER_MS 10000	/* a leader change or a tiered segment's download takes less */
 #define SHORT_AFTER_MS 10000		/* by then a deposed leader knows that it is */
 #define DESCRIBE_INTERVAL_MS 5000
@@ -153,6 +153,16 @@ static void note_evidence(struct channel *ch, size_t index, enum evidence eviden
 	}
 }
 
+static void report_wait(struct channel *ch, enum rows_wait wait)
+{
+	if (wait == ROWS_WAIT_FOR_REGISTRY) {
+		(void)status_fail(ch, CONCERN_REGISTRY, CHANNEL_REGISTRY_UNAVAILABLE);
+		return;
+	}
+	rows_make_unfit_token(ch, ch->status.resume_token);
+	(void)status_fail(ch, CONCERN_SCHEMA, CHANNEL_SCHEMA_UNFIT);
+}
+
 static int read_records(struct channel *ch, const struct fetched *fetched)
 {
 	size_t index = (size_t)fetched->partition;
@@ -171,9 +181,9 @@ static int read_records(struct channel *ch, const struct fetched *fetched)
 	bool has_advanced = p->is_verified && (p->cursor > fetched->offset || p->cursor >= p->end);
 	bool has_evidence = ch->reading.only_checks && p->evidence != EVIDENCE_PENDING;
 
-	if (p->waits_for_registry) {
-		(void)status_fail(ch, CONCERN_REGISTRY, CHANNEL_REGISTRY_UNAVAILABLE);
-		p->retry_ms = channel_now_ms(ch) + REGISTRY_RETRY_MS;
+	if (p->wait != ROWS_NO_WAIT) {
+		report_wait(ch, p->wait);
+		p->retry_ms = channel_now_ms(ch) + WAIT_RETRY_MS;
 		p->failing_since_ms = 0;
 	} else if (err == E_CRC) {
 		note_failure(ch, index, err, "a batch is damaged, or has a format before that of Kafka 0.11");
@@ -277,16 +287,19 @@ static void report_partitions(struct channel *ch)
 {
 	const struct reading *reading = &ch->reading;
 	size_t unreadable = 0;
-	bool needs_registry = false;
+	bool needs_registry = false, needs_column = false;
 
 	for (size_t i = 0; i < ch->next.positions_n; i++) {
 		const struct partition *p = &reading->partitions[i];
 
 		unreadable += p->failing_since_ms > 0 && channel_now_ms(ch) - p->failing_since_ms > UNREADABLE_AFTER_MS;
-		needs_registry |= p->waits_for_registry;
+		needs_registry |= p->wait == ROWS_WAIT_FOR_REGISTRY;
+		needs_column |= p->wait == ROWS_WAIT_FOR_COLUMN;
 	}
 	if (!needs_registry)
 		status_clear(ch, CONCERN_REGISTRY);
+	if (!needs_column)
+		status_clear(ch, CONCERN_SCHEMA);
 	/* The problem of the cluster or of the topic says it better. */
 	if (unreadable == 0 || ch->status.concerns[CONCERN_CLUSTER].problem != CHANNEL_NO_PROBLEM) {
 		status_clear(ch, CONCERN_PARTITIONS);

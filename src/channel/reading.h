@@ -8,6 +8,7 @@
 #define CHANNEL_READING_H
 
 #include "base/mem.h"
+#include "channel/rows.h"
 #include "channel/source.h"
 #include "wire/batch.h"
 
@@ -31,7 +32,7 @@ struct partition {
 
 	int64_t retry_ms;		/* it is not fetched before */
 	int64_t failing_since_ms;	/* 0: its last response has led on */
-	bool waits_for_registry;
+	enum rows_wait wait;
 
 	int64_t end;			/* the last stable offset, as last seen */
 	int64_t waiting_since_ms;	/* the offsets below waiting_end were uncommitted then; 0: none is */
@@ -70,9 +71,9 @@ void reading_renew_ends(struct channel *ch);
 /* ---- batches.c ---- */
 
 /*
- * Verifies the partition if it needs that, and delivers the records behind the cursor as far as the delivery and the
- * registry allow. Sets the partition's evidence, cursor and waits_for_registry. E_CRC: a batch is damaged, or of a
- * format before Kafka 0.11.
+ * Verifies the partition if it needs that, and delivers the records behind the cursor as far as the delivery, the
+ * registry and the columns allow. Sets the partition's evidence, cursor and wait. E_CRC: a batch is damaged, or
+ * of a format before Kafka 0.11.
  */
 int batches_read(struct channel *ch, const struct fetched *fetched);
 

@@ -1,11 +1,10 @@
-/* rows.c - records into rows and entries; see rows.h. columns.c has the rest of that header. */
+/* rows.c - records into rows and entries; see rows.h. columns.c and decoding.c have the rest of that header. */
 #include "channel/rows.h"
 
 #include <stdio.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "channel/channel_in.h"
 #include "channel/key_template.h"
 #include "channel/letters.h"
@@ -15,11 +14,16 @@
 #define ROW_BYTES_MAX (256u << 20)
 #define ROW_BYTES_KEPT (1u << 20)	/* of the buffer, after a large row */
 #define HOUR_US (INT64_C(3600) * 1000000)
-#define SCHEMA_HEADER "__value_schema_id"
 
 void rows_init(struct rows *rows, const char *key_template)
 {
-	*rows = (struct rows){ .time_column = -1, .decodings = mem_alloc(ROWS_GROUP_MAX * sizeof *rows->decodings) };
+	*rows = (struct rows){
+		.time_column = -1,
+		.decodings = mem_alloc(ROWS_GROUP_MAX * sizeof *rows->decodings),
+		.key_decodings = mem_alloc(ROWS_GROUP_MAX * sizeof *rows->key_decodings),
+		.keys = mem_alloc(ROWS_GROUP_MAX * sizeof *rows->keys),
+	};
+	buf_init(&rows->absent_values, ROW_BYTES_MAX);
 	buf_init(&rows->row, ROW_BYTES_MAX);
 	if (key_template) {
 		rows->period_ms = key_template_period_ms(key_template);
@@ -32,7 +36,19 @@ void rows_release(struct rows *rows)
 	parquet_schema_free(rows->schema);
 	json_decref(rows->columns);
 	buf_release(&rows->row);
+	buf_release(&rows->absent_values);
+	mem_free(rows->first_type);
 	mem_free(rows->decodings);
+	mem_free(rows->key_decodings);
+	mem_free(rows->keys);
+}
+
+void rows_shrink(struct rows *rows)
+{
+	if (rows->row.cap > ROW_BYTES_KEPT) {
+		buf_release(&rows->row);
+		buf_init(&rows->row, ROW_BYTES_MAX);
+	}
 }
 
 /* Kafka's -1 is no time, and readers fail on the whole table for one time beyond the year 9999. */
@@ -125,9 +141,24 @@ static bool put_headers(struct buf *row, struct batch_record record, char *why)
 	return true;
 }
 
-/* `decoded` is null for a tombstone, and without a schema. */
-static bool put_row(struct channel *ch, int32_t partition, const struct batch_record *record, struct bytes decoded,
-		    char *why)
+static void put_decoded(struct rows *rows, const struct decoded *decoded)
+{
+	bool has_type = decoded->type && decoded->type[0];
+
+	if (rows->has_type_column)
+		put_bytes(&rows->row, has_type ? bytes_of_str(str_of(decoded->type)) : BYTES_NULL);
+	if (rows->key_column) {
+		buf_u8(&rows->row, decoded->key.len >= 0 ? ROW_PRESENT : ROW_NULL);
+		buf_put_str(&rows->row, str_of_bytes(decoded->key));
+	}
+	if (decoded->value.len >= 0)
+		buf_put_str(&rows->row, str_of_bytes(decoded->value));
+	else
+		buf_put_str(&rows->row, str_of_bytes(bytes_of_buf(&rows->absent_values)));
+}
+
+static bool put_row(struct channel *ch, int32_t partition, const struct batch_record *record,
+		    const struct decoded *decoded, char *why)
 {
 	struct buf *row = &ch->rows.row;
 	uint8_t is_tombstone = record->value.len < 0;
@@ -144,9 +175,7 @@ static bool put_row(struct channel *ch, int32_t partition, const struct batch_re
 	put_fixed(row, &is_tombstone, 1);
 	if (ch->settings->converter != CONVERTER_SCHEMA)
 		put_bytes(row, record->value);
-	buf_put_str(row, str_of_bytes(decoded));
-	for (size_t i = 0; decoded.len < 0 && i < ch->rows.value_columns_n; i++)
-		buf_u8(row, ROW_NULL);
+	put_decoded(&ch->rows, decoded);
 	return row->bad || parquet_check_row(ch->rows.schema, bytes_of_buf(row), why);
 }
 
@@ -172,7 +201,7 @@ static bool find_table_period(const struct channel *ch, int64_t *ret, char *why)
 
 /* Fills ch->rows.row. False: why says what is wrong with the record. */
 static bool convert_record(struct channel *ch, const struct record_place *place, const struct batch_record *record,
-			   struct bytes decoded, struct file_key *ret_key, char *why)
+			   const struct decoded *decoded, struct file_key *ret_key, char *why)
 {
 	const struct channel_settings *settings = ch->settings;
 
@@ -195,7 +224,13 @@ static bool convert_record(struct channel *ch, const struct record_place *place,
 	return true;
 }
 
-static int add_record(struct channel *ch, int32_t partition, const struct batch_record *record, struct bytes decoded)
+int rows_reject(struct channel *ch, int32_t partition, const struct batch_record *record, const char *reason)
+{
+	return ch->rows.is_retrying ? OK : letters_add_record(ch, partition, record, reason);
+}
+
+int rows_add_decoded(struct channel *ch, int32_t partition, const struct batch_record *record,
+		     const struct decoded *decoded)
 {
 	struct record_place place = { partition, record->offset, has_time(record) ? record->timestamp : 0 };
 	char why[CHANNEL_WHY_BYTES];
@@ -203,91 +238,7 @@ static int add_record(struct channel *ch, int32_t partition, const struct batch_
 
 	buf_reset(&ch->rows.row);
 	if (!convert_record(ch, &place, record, decoded, &key, why))
-		return letters_add_record(ch, partition, record, why);
+		return rows_reject(ch, partition, record, why);
 	ch->next.rows++;
 	return files_add(ch, key, &place, bytes_of_buf(&ch->rows.row));
-}
-
-/* ---- values with a schema ---- */
-
-static struct bytes find_schema_header(struct batch_record record)
-{
-	struct bytes found = BYTES_NULL;
-	struct batch_header header;
-
-	while (record.headers > 0 && batch_header_next(&record, &header) == OK)
-		if (str_eq(header.key, STR(SCHEMA_HEADER)))
-			found = header.value;
-	return found;
-}
-
-/* The open files lack the new columns, and stay valid, since readers find columns by their ids. */
-static int evolve_columns(struct channel *ch, const struct table_columns *wanted)
-{
-	int err = files_finish(ch);
-
-	if (err == OK)
-		err = ch->destination->calls->evolve(ch, wanted);
-	json_decref(wanted->fields);
-	return err;
-}
-
-/* Decodes some of the values from records[*done] on, and adds those records and the tombstones between them. */
-static int add_decoded(struct channel *ch, int32_t partition, const struct batch_record *records, size_t n,
-		       size_t *done, bool *ret_waits)
-{
-	struct decoder *decoder = ch->ports.decoder;
-	struct decoding *decodings = ch->rows.decodings;
-	struct table_columns wanted;
-	size_t values = 0, decoded;
-
-	for (size_t i = *done; i < n; i++)
-		if (records[i].value.len >= 0)
-			decodings[values++] = (struct decoding){ .value = records[i].value,
-								 .schema_header = find_schema_header(records[i]) };
-	int err = decoder->calls->decode(decoder, decodings, values, &decoded, &wanted, ch->why);
-
-	if (err == E_CONFLICT)
-		return evolve_columns(ch, &wanted);
-	if (err != OK && mutant(GIVES_UP_ON_REGISTRY))
-		return letters_add_record(ch, partition, &records[(*done)++], ch->why);
-	if (err != OK) {
-		*ret_waits = true;
-		return OK;
-	}
-	must(decoded > 0 && decoded <= values);
-	for (const struct decoding *d = decodings; err == OK && d < decodings + decoded;) {
-		const struct batch_record *record = &records[(*done)++];
-
-		if (record->value.len < 0) {
-			err = add_record(ch, partition, record, BYTES_NULL);
-			continue;
-		}
-		if (d->row.len >= 0)
-			err = add_record(ch, partition, record, d->row);
-		else
-			err = letters_add_record(ch, partition, record, d->reason);
-		d++;
-	}
-	return err;
-}
-
-int rows_add(struct channel *ch, int32_t partition, const struct batch_record *records, size_t n, size_t *ret_n)
-{
-	bool has_schema = ch->settings->converter == CONVERTER_SCHEMA;
-	bool waits = false;
-	int err = OK;
-
-	must(n <= ROWS_GROUP_MAX);
-	for (*ret_n = 0; err == OK && *ret_n < n && !waits;) {
-		if (has_schema && records[*ret_n].value.len >= 0)
-			err = add_decoded(ch, partition, records, n, ret_n, &waits);
-		else
-			err = add_record(ch, partition, &records[(*ret_n)++], BYTES_NULL);
-	}
-	if (ch->rows.row.cap > ROW_BYTES_KEPT) {
-		buf_release(&ch->rows.row);
-		buf_init(&ch->rows.row, ROW_BYTES_MAX);
-	}
-	return err;
 }

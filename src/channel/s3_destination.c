@@ -171,7 +171,7 @@ static int find_outcome(struct channel *ch)
 
 	if (err == OK)
 		err = delivery_find_outcome(ch, &stored);
-	progress_release(&stored.progress);
+	stored_release(&stored);
 	return err;
 }
 
@@ -211,7 +211,9 @@ static void end_delivery(struct channel *ch)
 
 static int remove_orphans(struct channel *ch)
 {
-	return objects_remove_orphans(ch, ch->settings->location);
+	if (objects_remove_orphans(ch, ch->settings->location) != OK)
+		return status_fail(ch, CONCERN_MAINTENANCE, CHANNEL_MAINTENANCE_FAILING);
+	return OK;
 }
 
 static void free_destination(struct destination *destination)
@@ -236,6 +238,7 @@ struct destination *s3_destination_new(const struct channel_settings *settings)
 
 	s3->destination = (struct destination){ .calls = &calls, .files_max = FILES_MAX };
 	memcpy(s3->destination.location, settings->location, sizeof settings->location);
+	(void)snprintf(s3->destination.progress_name, sizeof s3->destination.progress_name, "%s", settings->name);
 	(void)snprintf(s3->progress_url, sizeof s3->progress_url, "%s/_moldau/%s.progress", settings->location,
 		       settings->name);
 	return &s3->destination;

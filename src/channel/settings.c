@@ -7,12 +7,14 @@
 #include "base/minmax.h"
 #include "base/strings.h"
 #include "channel/key_template.h"
+#include "channel/progress.h"
 #include "channel/rows.h"
 #include "channel/source.h"
 #include "wire/topic_name.h"
 
 #define SNAPSHOTS_KEPT 100		/* by default, about so many; each is in the table's metadata file */
 #define SNAPSHOT_RETENTION_S_LEAST 300	/* by default, for queries that still read an old one */
+#define REMOVAL_DELAY_S_LEAST 3600	/* by default, for an engine whose own expiry takes so long */
 
 /* The first error stays, so the settings can be read one after the other and checked once. */
 struct reader {
@@ -76,11 +78,16 @@ static bool has_only(const char *text, const char *punctuation)
 }
 
 /* Names become parts of keys and of metrics' labels. */
+bool channel_is_name(const char *text)
+{
+	return text[0] && strlen(text) <= CHANNEL_NAME_MAX && has_only(text, "-_");
+}
+
 static const char *get_name(struct reader *r, const char *name, const char *fallback)
 {
 	const char *text = get_text(r, name, fallback);
 
-	if (!text[0] || strlen(text) > CHANNEL_NAME_MAX || !has_only(text, "-_"))
+	if (!channel_is_name(text))
 		refuse(r, name, "it needs 1 to 256 letters, digits, hyphens and underscores");
 	return text;
 }
@@ -138,7 +145,10 @@ static void read_s3(struct reader *r, struct channel_settings *s)
 static void read_iceberg(struct reader *r, struct channel_settings *s)
 {
 	int64_t retention_s = max(SNAPSHOTS_KEPT * s->freshness_ms / 1000, SNAPSHOT_RETENTION_S_LEAST);
+	int64_t delay_s = max(retention_s, REMOVAL_DELAY_S_LEAST);
+	const char *dot = strrchr(get_text(r, "iceberg.table", ""), '.');
 
+	s->table_name = dot ? dot + 1 : "";
 	refuse_others(r, "s3.", "it is for an S3 channel, and cannot be used with iceberg.catalog.url");
 	s->is_parquet = true;
 	s->partition = (enum time_partition)get_choice(r, "iceberg.partition", "none|hour|day", PARTITION_BY_DAY);
@@ -146,6 +156,7 @@ static void read_iceberg(struct reader *r, struct channel_settings *s)
 	s->maintains_table = get_choice(r, "iceberg.maintenance", "false|true", true);
 	s->snapshot_retention_ms =
 		1000 * get_number(r, "iceberg.snapshot.retention.seconds", retention_s, 1, INT32_MAX);
+	s->removal_delay_ms = 1000 * get_number(r, "iceberg.snapshot.retention.seconds", delay_s, 1, INT32_MAX);
 }
 
 static void read_format(struct reader *r, struct channel_settings *s)
@@ -161,6 +172,39 @@ static void read_format(struct reader *r, struct channel_settings *s)
 		refuse(r, "value.converter", "a schema makes columns, so it needs s3.format=parquet or Iceberg");
 	if (s->compression == PARQUET_SNAPPY && !s->is_parquet)
 		refuse(r, "compression", "snappy is only for Parquet; use gzip or zstd");
+}
+
+static void read_keys(struct reader *r, struct channel_settings *s)
+{
+	s->key_converter = (enum key_converter)get_choice(r, "key.converter", "bytes|schema|auto", KEYS_AS_BYTES);
+	if (s->key_converter != KEYS_BY_SCHEMA)
+		refuse_others(r, "key.schema.", "it needs key.converter=schema");
+	if (s->key_converter != KEYS_AS_BYTES && !s->is_parquet)
+		refuse(r, "key.converter", "a schema makes columns, so it needs s3.format=parquet or Iceberg");
+}
+
+static void read_start(struct reader *r, struct channel_settings *s)
+{
+	static const int64_t starts[] = { SOURCE_EARLIEST, SOURCE_LATEST, START_AT_GROUP };
+
+	s->start = starts[get_choice(r, "start", "earliest|latest|group", 0)];
+	s->start_group = get_text(r, "start.group", NULL);
+	s->control_topic = get_text(r, "start.control.topic", SINK_CONTROL_TOPIC);
+	if (s->start != START_AT_GROUP)
+		refuse_others(r, "start.", "it needs start=group");
+	else if (!s->start_group || strlen(s->start_group) > INT16_MAX)
+		refuse(r, "start.group", "start=group needs the name of a group");
+	if (!topic_name_ok(str_of(s->control_topic)))
+		refuse(r, "start.control.topic", "it must be the name of a topic");
+}
+
+static const char *get_redelivery_token(struct reader *r)
+{
+	const char *token = get_text(r, "redeliver.token", NULL);
+
+	if (token && (!channel_is_name(token) || strlen(token) >= PROGRESS_TOKEN_BYTES))
+		refuse(r, "redeliver.token", "it needs 1 to 64 letters, digits, hyphens and underscores");
+	return token;
 }
 
 static int64_t get_resume_position(struct reader *r)
@@ -186,7 +230,7 @@ bool channel_settings_read(const struct properties *properties, struct channel_s
 	ret->id = get_name(&r, "id", ret->name);
 	if (!topic_name_ok(str_of(ret->topic)))
 		refuse(&r, "topic", "it must be the name of a topic");
-	ret->start = get_choice(&r, "start", "earliest|latest", 0) ? SOURCE_LATEST : SOURCE_EARLIEST;
+	read_start(&r, ret);
 	ret->freshness_ms = 1000 * get_number(&r, "freshness.seconds", 60, 1, 900);
 	ret->memory_bytes = (size_t)get_number(&r, "memory.bytes", 32 << 20, 1 << 20, 1 << 30);
 	ret->is_iceberg = get_text(&r, "iceberg.catalog.url", NULL) != NULL;
@@ -195,9 +239,11 @@ bool channel_settings_read(const struct properties *properties, struct channel_s
 	else
 		read_s3(&r, ret);
 	read_format(&r, ret);
+	read_keys(&r, ret);
 	get_location(&r, "dead.letters.location", NULL, ret->dead_letters);
 	ret->resume_token = get_text(&r, "resume.token", NULL);
 	ret->resume_from = get_resume_position(&r);
+	ret->redelivery_token = get_redelivery_token(&r);
 	return !why[0];
 }
 
@@ -208,9 +254,12 @@ bool channel_knows_setting(const char *name)
 		"id",
 		"topic",
 		"start",
+		"start.group",
+		"start.control.topic",
 		"freshness.seconds",
 		"memory.bytes",
 		"value.converter",
+		"key.converter",
 		"schema.evolution",
 		"compression",
 		"s3.location",
@@ -225,6 +274,7 @@ bool channel_knows_setting(const char *name)
 		"dead.letters.location",
 		"resume.token",
 		"resume.from",
+		"redeliver.token",
 	};
 
 	for (size_t i = 0; i < sizeof names / sizeof *names; i++)

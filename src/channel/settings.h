@@ -8,11 +8,16 @@
 
 #define CHANNEL_NAME_MAX 256
 #define CHANNEL_LOCATION_BYTES 1100
+#define START_AT_GROUP (-100)		/* beside the times of source.h */
+#define SINK_CONTROL_TOPIC "control-iceberg"	/* the default of Iceberg's sink */
 
 enum value_converter { CONVERTER_BYTES,
 		       CONVERTER_STRING,
 		       CONVERTER_JSON,
 		       CONVERTER_SCHEMA };
+enum key_converter { KEYS_AS_BYTES,
+		     KEYS_BY_SCHEMA,
+		     KEYS_IF_REGISTERED };
 enum time_partition { PARTITION_BY_NONE,
 		      PARTITION_BY_HOUR,
 		      PARTITION_BY_DAY };
@@ -20,10 +25,12 @@ enum time_partition { PARTITION_BY_NONE,
 /* The strings belong to the properties. One that is not set is NULL, and a location is then empty. */
 struct channel_settings {
 	const char *name, *id, *topic;
-	int64_t start;			/* SOURCE_EARLIEST or SOURCE_LATEST */
+	int64_t start;			/* SOURCE_EARLIEST, SOURCE_LATEST or START_AT_GROUP */
+	const char *start_group, *control_topic;
 	int64_t freshness_ms;
 	size_t memory_bytes;
 	enum value_converter converter;
+	enum key_converter key_converter;
 	bool may_evolve;
 	bool is_iceberg, is_parquet;
 	enum parquet_codec compression;
@@ -32,13 +39,16 @@ struct channel_settings {
 	char dead_letters[CHANNEL_LOCATION_BYTES];
 	const char *key_template, *storage_class;
 
+	const char *table_name;		/* without its namespace */
 	enum time_partition partition;
 	const char *partition_column;
 	bool maintains_table;
 	int64_t snapshot_retention_ms;
+	int64_t removal_delay_ms;	/* from the expiry of a snapshot to the removal of its files */
 
 	const char *resume_token;
-	int64_t resume_from;		/* as `start`, or a time */
+	int64_t resume_from;		/* SOURCE_EARLIEST, SOURCE_LATEST or a time */
+	const char *redelivery_token;
 };
 
 /* The fallback stands for a setting that is missing or empty. */
@@ -50,6 +60,7 @@ static inline const char *channel_get_setting(const struct properties *propertie
 	return property && property->value[0] ? property->value : fallback;
 }
 
+bool channel_is_name(const char *text);
 /* False: why (CHANNEL_WHY_BYTES) names the setting, and says what it takes. */
 bool channel_settings_read(const struct properties *properties, struct channel_settings *ret, char *why);
 /* Whether channel_settings_read() reads it. The ports have settings of their own. */

@@ -58,6 +58,8 @@ struct source_calls {
 	/* The offsets of the channel's group, with a note (SOURCE_NOTE_BYTES) as their metadata. "": it has none. */
 	int (*read_note)(struct source *source, char *ret, char *why);
 	int (*commit_offsets)(struct source *source, const int64_t *offsets, size_t n, const char *note, char *why);
+	/* The group's offsets of the first n partitions, or SOURCE_NO_OFFSET. It fails while a transaction has some. */
+	int (*read_group)(struct source *source, int64_t *ret_offsets, size_t n, bool *ret_has_members, char *why);
 };
 
 #endif

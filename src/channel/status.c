@@ -28,6 +28,15 @@ static const struct {
 	[CHANNEL_REGISTRY_UNAVAILABLE] = { "registry_unavailable",
 					   "Check the schema registry. The records wait, and become no dead letters." },
 	[CHANNEL_ACCESS_DENIED] = { "access_denied", "Correct the channel's credentials, or grant it this access." },
+	[CHANNEL_START_DELAYED] = { "start_delayed", "The channel starts by itself when that is done." },
+	[CHANNEL_SNAPSHOTS_DETACHED] = { "snapshots_detached",
+		"Before any other upkeep, run Spark's expire_snapshots on the table, or give it a tag. The manual's "
+		"page \"Upkeep of a channel's table\" has the steps." },
+	[CHANNEL_METADATA_LARGE] = { "metadata_large",
+		"Expire old snapshots with your engine, and do so regularly. Catalogs refuse a table from 20 MB on." },
+	[CHANNEL_LETTERS_UNPROTECTED] = { "dead_letters_unprotected",
+		"An engine's remove_orphan_files would delete them. Copy them, and create the channel again with a "
+		"place for dead letters outside the table." },
 	[CHANNEL_MAINTENANCE_FAILING] = { "maintenance_failing",
 		"Records are still delivered. Turn the maintenance off if the catalog does it, as S3 Tables does." },
 	[CHANNEL_GROUP_UNWRITABLE] = { "group_unwritable",
@@ -41,6 +50,14 @@ static const struct {
 		"Resume the channel from the time at which the topic was restored or lost its records." },
 	[CHANNEL_DESTINATION_MISSING] = { "destination_missing",
 					  "Bring it back, or resume the channel to deliver the topic anew." },
+	[CHANNEL_DESTINATION_REPLACED] = { "destination_missing",
+		"Resume the channel to go on after its last commit. To get all records again, empty the table first." },
+	[CHANNEL_DESTINATION_HAS_ROWS] = { "destination_has_rows",
+		"Create the channel again with the group whose offsets the table has. Or resume it from a position "
+		"that doubles no row." },
+	[CHANNEL_SCHEMA_UNFIT] = { "schema_unfit",
+		"Change the table so that the schema fits, and the channel goes on by itself. Or resume the channel, "
+		"which makes dead letters of all such records." },
 	[CHANNEL_DESTINATION_UNUSABLE] = { "destination_unusable",
 					   "Correct that, or create a channel with another destination." },
 };
@@ -132,7 +149,7 @@ static void list_losses(struct channel *ch, json_t *list)
 
 	if (base->last_gap_ms > 0 && channel_wall_ms(ch) - base->last_gap_ms < GAP_SHOWN_MS)
 		add_problem(list, CHANNEL_OFFSETS_MISSED, base->last_gap, base->last_gap_ms);
-	if (base->last_letter_ms > 0 && channel_wall_ms(ch) - base->last_letter_ms < LETTERS_SHOWN_MS) {
+	if (base->dead_letters > base->redelivered && channel_wall_ms(ch) - base->last_letter_ms < LETTERS_SHOWN_MS) {
 		files_locate_letters(ch, location);
 		(void)snprintf(message, sizeof message, "records could not be converted, and are in %s/", location);
 		add_problem(list, CHANNEL_DEAD_LETTERS, message, base->last_letter_ms);
@@ -162,6 +179,14 @@ static void add_lag(const struct channel *ch, json_t *status)
 	json_object_set_new(status, "freshness_ms", is_known ? json_integer(freshness_ms) : json_null());
 }
 
+static void add_redelivery(const struct progress *base, json_t *status)
+{
+	if (base->redelivery[0])
+		json_object_set_new(status, "redelivery_token", json_string(base->redelivery));
+	if (base->redelivery_refusal[0])
+		json_object_set_new(status, "redelivery_refusal", json_string(base->redelivery_refusal));
+}
+
 void status_report(struct channel *ch)
 {
 	const struct channel_settings *settings = ch->settings;
@@ -185,6 +210,7 @@ void status_report(struct channel *ch)
 	} figures[] = {
 		{ "rows", ch->base.rows },
 		{ "dead_letters", ch->base.dead_letters },
+		{ "redelivered", ch->base.redelivered },
 		{ "missed_offsets", ch->base.missed_offsets },
 		{ "commits", ch->base.number },
 		{ "bytes_in", s->bytes_in },
@@ -195,6 +221,7 @@ void status_report(struct channel *ch)
 	};
 
 	add_lag(ch, status);
+	add_redelivery(&ch->base, status);
 	for (size_t i = 0; i < sizeof figures / sizeof *figures; i++)
 		json_object_set_new(status, figures[i].name, json_integer(figures[i].value));
 	ch->status.reported_ms = channel_now_ms(ch);

@@ -116,7 +116,7 @@ static bool expand_deflate(struct bytes block, struct buf *out)
 	return result == Z_STREAM_END;
 }
 
-static bool expand_zstd(struct bytes block, struct buf *out)
+bool compression_expand_zstd(struct bytes block, struct buf *out)
 {
 	ZSTD_DCtx *context = ZSTD_createDCtx();
 	ZSTD_inBuffer in = { block.p, (size_t)block.len, 0 };
@@ -164,7 +164,7 @@ bool compression_expand_avro(struct str codec, struct bytes block, struct buf *o
 	if (str_is(codec, "deflate"))
 		return expand_deflate(block, out);
 	if (str_is(codec, "zstandard"))
-		return expand_zstd(block, out);
+		return compression_expand_zstd(block, out);
 	if (str_is(codec, "snappy"))
 		return expand_snappy(block, out);
 	if (!str_is(codec, "null"))

@@ -14,6 +14,8 @@
 /* This property of the header tells that a manifest has entry_schema. Another order of fields needs another number. */
 #define LAYOUT_PROPERTY "moldau-layout"
 #define LAYOUT "1"
+#define LAYOUT_WITH_ROW_IDS "2"
+#define ROW_ID_FIELD "," AVRO_OPTIONAL(142, "first_row_id", AVRO_LONG)
 #define MERGED_BYTES_MAX (1u << 30)	/* decompressed; it is read block by block */
 #define NUMBER_BYTES 24
 #define CONTENT_DATA 0
@@ -45,13 +47,13 @@ static const char entry_schema[] = AVRO_RECORD("manifest_entry",
 		AVRO_OPTIONAL(131, "key_metadata", AVRO_BYTES) ","
 		AVRO_OPTIONAL(132, "split_offsets", AVRO_LIST(133, AVRO_LONG)) ","
 		AVRO_OPTIONAL(135, "equality_ids", AVRO_LIST(136, AVRO_INT)) ","
-		AVRO_OPTIONAL(140, "sort_order_id", AVRO_INT))));
+		AVRO_OPTIONAL(140, "sort_order_id", AVRO_INT) "%s")));
 /* clang-format on */
 
 struct builder {
 	struct avro_writer writer;
 	size_t start;			/* of the manifest in the writer's output */
-	bool is_partitioned;
+	bool is_partitioned, has_row_ids;
 	bool has_null, has_value;	/* among the files' partitions */
 	int32_t lowest, highest;
 	struct manifest_file *summary;
@@ -64,7 +66,13 @@ struct entry {
 	bool has_partition;
 	int32_t partition;
 	int64_t rows;
-	struct bytes data_file;		/* all of it, encoded */
+	struct bytes data_file;		/* encoded, up to the first row's id */
+	bool has_first_row_id;
+	int64_t first_row_id;
+};
+
+struct entry_fields {			/* those that the entries of a manifest have */
+	bool has_partition, has_row_id;
 };
 
 /* ---- the header ---- */
@@ -128,19 +136,24 @@ static void begin_manifest(struct builder *b, const struct manifest_layout *layo
 	const json_t *spec_fields = json_object_get(layout->spec, "fields");
 	char *table_schema = format_json(layout->schema), *spec = format_json(spec_fields);
 	char *partition = format_partition_field(json_array_get(spec_fields, 0));
-	size_t schema_cap = sizeof entry_schema + strlen(partition);
+	size_t schema_cap = sizeof entry_schema + strlen(partition) + sizeof ROW_ID_FIELD;
 	char *schema = mem_alloc(schema_cap), schema_id[NUMBER_BYTES], spec_id[NUMBER_BYTES];
 	const struct avro_property properties[] = {
-		{ "schema", table_schema }, { "schema-id", schema_id }, { "partition-spec", spec },
-		{ "partition-spec-id", spec_id }, { "format-version", "2" }, { "content", "data" },
-		{ LAYOUT_PROPERTY, LAYOUT },
+		{ "schema", table_schema },
+		{ "schema-id", schema_id },
+		{ "partition-spec", spec },
+		{ "partition-spec-id", spec_id },
+		{ "format-version", layout->has_row_ids ? "3" : "2" },
+		{ "content", "data" },
+		{ LAYOUT_PROPERTY, layout->has_row_ids ? LAYOUT_WITH_ROW_IDS : LAYOUT },
 	};
 
 	must(json_is_array(spec_fields) && json_array_size(spec_fields) <= 1);
 	*ret = (struct manifest_file){ .content = CONTENT_DATA };
 	ret->spec_id = (int32_t)json_integer_value(json_object_get(layout->spec, "spec-id"));
 	*b = (struct builder){ .start = out->len, .is_partitioned = json_array_size(spec_fields) > 0, .summary = ret };
-	snprintf(schema, schema_cap, entry_schema, partition);
+	b->has_row_ids = layout->has_row_ids;
+	snprintf(schema, schema_cap, entry_schema, partition, layout->has_row_ids ? ROW_ID_FIELD : "");
 	snprintf(schema_id, sizeof schema_id, "%lld", json_integer_value(json_object_get(layout->schema, "schema-id")));
 	snprintf(spec_id, sizeof spec_id, "%d", ret->spec_id);
 	avro_begin_file(&b->writer, out, schema, properties, sizeof properties / sizeof *properties);
@@ -279,6 +292,8 @@ void manifest_write(const struct manifest_layout *layout, const struct data_file
 	for (size_t i = 0; i < n; i++) {
 		put_status(&b.writer.block, &(struct entry){ .status = STATUS_ADDED });
 		put_data_file(&b.writer.block, &files[i], b.is_partitioned);
+		if (b.has_row_ids)
+			avro_put_long(&b.writer.block, AVRO_ABSENT);
 		avro_end_record(&b.writer);
 		note_partition(&b, files[i].has_partition, files[i].partition);
 		ret->added_files++;
@@ -289,13 +304,15 @@ void manifest_write(const struct manifest_layout *layout, const struct data_file
 
 /* ---- reading ---- */
 
-/* Returns whether the entries have a partition. */
-static bool open_manifest(struct avro_reader *reader, struct bytes content)
+static struct entry_fields open_manifest(struct avro_reader *reader, struct bytes content)
 {
 	avro_open(reader, content, MERGED_BYTES_MAX);
-	if (!str_is(avro_property(reader, LAYOUT_PROPERTY), LAYOUT))
+	struct str layout = avro_property(reader, LAYOUT_PROPERTY);
+
+	if (!str_is(layout, LAYOUT) && !str_is(layout, LAYOUT_WITH_ROW_IDS))
 		avro_fail(reader, "another program or a later release has written it");
-	return !str_is(avro_property(reader, "partition-spec"), "[]");
+	return (struct entry_fields){ .has_partition = !str_is(avro_property(reader, "partition-spec"), "[]"),
+				      .has_row_id = str_is(layout, LAYOUT_WITH_ROW_IDS) };
 }
 
 static void expect(struct avro_reader *reader, int64_t value)
@@ -339,7 +356,7 @@ static void read_data_file(struct avro_reader *reader, bool is_partitioned, stru
 		expect(reader, AVRO_ABSENT);
 }
 
-static bool read_entry(struct avro_reader *reader, bool is_partitioned, struct entry *ret)
+static bool read_entry(struct avro_reader *reader, struct entry_fields fields, struct entry *ret)
 {
 	if (!avro_next_record(reader))
 		return false;
@@ -354,8 +371,10 @@ static bool read_entry(struct avro_reader *reader, bool is_partitioned, struct e
 	ret->data_file.p = reader->in.p;
 	size_t left = cursor_left(&reader->in);
 
-	read_data_file(reader, is_partitioned, ret);
+	read_data_file(reader, fields.has_partition, ret);
 	ret->data_file.len = (int32_t)(left - cursor_left(&reader->in));
+	ret->has_first_row_id = fields.has_row_id && avro_get_long(reader) == AVRO_PRESENT;
+	ret->first_row_id = ret->has_first_row_id ? avro_get_long(reader) : 0;
 	return !reader->error;
 }
 
@@ -371,9 +390,9 @@ bool manifest_list_files(struct bytes content, void (*on_file)(void *ctx, struct
 			 char *why)
 {
 	struct avro_reader reader;
-	bool is_partitioned = open_manifest(&reader, content);
+	struct entry_fields fields = open_manifest(&reader, content);
 
-	for (struct entry entry; read_entry(&reader, is_partitioned, &entry);)
+	for (struct entry entry; read_entry(&reader, fields, &entry);)
 		on_file(ctx, entry.path, entry.rows);
 	return close_manifest(&reader, why);
 }
@@ -391,6 +410,8 @@ static void add_existing(struct builder *b, const struct manifest_file *source, 
 	}
 	put_status(&b->writer.block, entry);
 	buf_put(&b->writer.block, entry->data_file.p, (size_t)entry->data_file.len);
+	if (b->has_row_ids)
+		put_optional_long(&b->writer.block, entry->has_first_row_id, entry->first_row_id);
 	avro_end_record(&b->writer);
 	note_partition(b, entry->has_partition, entry->partition);
 	if (summary->existing_files == 0 || entry->sequence < summary->min_sequence)
@@ -402,12 +423,21 @@ static void add_existing(struct builder *b, const struct manifest_file *source, 
 static bool add_manifest(struct builder *b, const struct manifest_file *source, struct bytes content, char *why)
 {
 	struct avro_reader reader;
+	struct entry_fields fields = open_manifest(&reader, content);
+	uint64_t next_row_id = (uint64_t)source->first_row_id;
 	int64_t files = 0;
 
-	if (open_manifest(&reader, content) != b->is_partitioned || source->spec_id != b->summary->spec_id)
+	if (fields.has_partition != b->is_partitioned || source->spec_id != b->summary->spec_id)
 		avro_fail(&reader, "it has another partition spec");
-	for (struct entry entry; read_entry(&reader, b->is_partitioned, &entry); files++)
+	for (struct entry entry; read_entry(&reader, fields, &entry); files++) {
+		/* The file would otherwise inherit from the merged manifest, and its rows would get other ids. */
+		if (!entry.has_first_row_id && source->has_first_row_id) {
+			entry.has_first_row_id = true;
+			entry.first_row_id = (int64_t)next_row_id;
+			next_row_id += (uint64_t)entry.rows;
+		}
 		add_existing(b, source, &entry);
+	}
 	/* A file that was truncated after a block looks whole, and merging it would drop rows from the table. */
 	if (files != (int64_t)source->added_files + source->existing_files)
 		avro_fail(&reader, "it has not as many files as the manifest list says");

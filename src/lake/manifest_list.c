@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/minmax.h"
 #include "base/strings.h"
 #include "base/vector.h"
 #include "lake/avro.h"
@@ -11,13 +12,32 @@
 #define ENTRIES_MAX 250000
 #define SCHEMA_BYTES_MAX 65536
 #define NUMBER_BYTES 24
+#define NOTE_PROPERTY "moldau-note"
+#define CONTENT_DATA 0
+#define ROWS_MAX (INT64_C(1) << 44)	/* of a manifest; the sum of ENTRIES_MAX cannot overflow */
 #define WRONG_TYPE "a field has another type than Iceberg gives it"
 
 enum field_id {
-	ID_PATH = 500, ID_LENGTH = 501, ID_SPEC = 502, ID_ADDED_SNAPSHOT = 503, ID_ADDED_FILES = 504,
-	ID_EXISTING_FILES = 505, ID_DELETED_FILES = 506, ID_PARTITIONS = 507, ID_CONTAINS_NULL = 509, ID_LOWER = 510,
-	ID_UPPER = 511, ID_ADDED_ROWS = 512, ID_EXISTING_ROWS = 513, ID_DELETED_ROWS = 514, ID_SEQUENCE = 515,
-	ID_MIN_SEQUENCE = 516, ID_CONTENT = 517, ID_CONTAINS_NAN = 518, ID_KEY_METADATA = 519,
+	ID_PATH = 500,
+	ID_LENGTH = 501,
+	ID_SPEC = 502,
+	ID_ADDED_SNAPSHOT = 503,
+	ID_ADDED_FILES = 504,
+	ID_EXISTING_FILES = 505,
+	ID_DELETED_FILES = 506,
+	ID_PARTITIONS = 507,
+	ID_CONTAINS_NULL = 509,
+	ID_LOWER = 510,
+	ID_UPPER = 511,
+	ID_ADDED_ROWS = 512,
+	ID_EXISTING_ROWS = 513,
+	ID_DELETED_ROWS = 514,
+	ID_SEQUENCE = 515,
+	ID_MIN_SEQUENCE = 516,
+	ID_CONTENT = 517,
+	ID_CONTAINS_NAN = 518,
+	ID_KEY_METADATA = 519,
+	ID_FIRST_ROW = 520,
 };
 
 #define BIT(id) (1u << ((id) - ID_PATH))
@@ -27,26 +47,29 @@ enum field_id {
 		       BIT(ID_DELETED_ROWS))
 
 /* clang-format off */
-static const char list_schema[] = AVRO_RECORD("manifest_file",
-	AVRO_REQUIRED(500, "manifest_path", AVRO_STRING) ","
-	AVRO_REQUIRED(501, "manifest_length", AVRO_LONG) ","
-	AVRO_REQUIRED(502, "partition_spec_id", AVRO_INT) ","
-	AVRO_REQUIRED(517, "content", AVRO_INT) ","
-	AVRO_REQUIRED(515, "sequence_number", AVRO_LONG) ","
-	AVRO_REQUIRED(516, "min_sequence_number", AVRO_LONG) ","
-	AVRO_REQUIRED(503, "added_snapshot_id", AVRO_LONG) ","
-	AVRO_REQUIRED(504, "added_files_count", AVRO_INT) ","
-	AVRO_REQUIRED(505, "existing_files_count", AVRO_INT) ","
-	AVRO_REQUIRED(506, "deleted_files_count", AVRO_INT) ","
-	AVRO_REQUIRED(512, "added_rows_count", AVRO_LONG) ","
-	AVRO_REQUIRED(513, "existing_rows_count", AVRO_LONG) ","
-	AVRO_REQUIRED(514, "deleted_rows_count", AVRO_LONG) ","
-	AVRO_OPTIONAL(507, "partitions", AVRO_LIST(508, AVRO_RECORD("r508",
-		AVRO_REQUIRED(509, "contains_null", AVRO_BOOLEAN) ","
-		AVRO_OPTIONAL(518, "contains_nan", AVRO_BOOLEAN) ","
-		AVRO_OPTIONAL(510, "lower_bound", AVRO_BYTES) ","
-		AVRO_OPTIONAL(511, "upper_bound", AVRO_BYTES)))) ","
-	AVRO_OPTIONAL(519, "key_metadata", AVRO_BYTES));
+#define FIELDS_OF_FORMAT_2 \
+	AVRO_REQUIRED(500, "manifest_path", AVRO_STRING) "," \
+	AVRO_REQUIRED(501, "manifest_length", AVRO_LONG) "," \
+	AVRO_REQUIRED(502, "partition_spec_id", AVRO_INT) "," \
+	AVRO_REQUIRED(517, "content", AVRO_INT) "," \
+	AVRO_REQUIRED(515, "sequence_number", AVRO_LONG) "," \
+	AVRO_REQUIRED(516, "min_sequence_number", AVRO_LONG) "," \
+	AVRO_REQUIRED(503, "added_snapshot_id", AVRO_LONG) "," \
+	AVRO_REQUIRED(504, "added_files_count", AVRO_INT) "," \
+	AVRO_REQUIRED(505, "existing_files_count", AVRO_INT) "," \
+	AVRO_REQUIRED(506, "deleted_files_count", AVRO_INT) "," \
+	AVRO_REQUIRED(512, "added_rows_count", AVRO_LONG) "," \
+	AVRO_REQUIRED(513, "existing_rows_count", AVRO_LONG) "," \
+	AVRO_REQUIRED(514, "deleted_rows_count", AVRO_LONG) "," \
+	AVRO_OPTIONAL(507, "partitions", AVRO_LIST(508, AVRO_RECORD("r508", \
+		AVRO_REQUIRED(509, "contains_null", AVRO_BOOLEAN) "," \
+		AVRO_OPTIONAL(518, "contains_nan", AVRO_BOOLEAN) "," \
+		AVRO_OPTIONAL(510, "lower_bound", AVRO_BYTES) "," \
+		AVRO_OPTIONAL(511, "upper_bound", AVRO_BYTES)))) "," \
+	AVRO_OPTIONAL(519, "key_metadata", AVRO_BYTES)
+static const char list_schema_2[] = AVRO_RECORD("manifest_file", FIELDS_OF_FORMAT_2);
+static const char list_schema_3[] = AVRO_RECORD("manifest_file", FIELDS_OF_FORMAT_2 ","
+	AVRO_OPTIONAL(520, "first_row_id", AVRO_LONG));
 /* clang-format on */
 
 /* ---- writing ---- */
@@ -66,26 +89,54 @@ static void put_entry(struct buf *out, const struct manifest_file *entry)
 	buf_put(out, entry->rest.p, entry->rest.len);
 }
 
-void manifest_list_write(const struct manifest_file *entries, size_t n, const struct snapshot_identity *snapshot,
-			 struct buf *out)
+/* A manifest keeps the ids that it has. New ones would give its rows other ids in each snapshot. */
+static void put_first_row_id(struct buf *out, const struct manifest_file *entry, int64_t *next_row_id)
 {
-	char id[NUMBER_BYTES], sequence[NUMBER_BYTES], parent[NUMBER_BYTES] = "null";
-	const struct avro_property properties[] = {
-		{ "format-version", "2" }, { "snapshot-id", id }, { "sequence-number", sequence },
+	if (entry->content != CONTENT_DATA) {
+		avro_put_long(out, AVRO_ABSENT);
+		return;
+	}
+	avro_put_long(out, AVRO_PRESENT);
+	if (entry->has_first_row_id) {
+		avro_put_long(out, entry->first_row_id);
+		return;
+	}
+	avro_put_long(out, *next_row_id);
+	*next_row_id += clamp(entry->added_rows, 0, ROWS_MAX / 2) + clamp(entry->existing_rows, 0, ROWS_MAX / 2);
+}
+
+int64_t manifest_list_write(const struct manifest_file *entries, size_t n, const struct snapshot_identity *snapshot,
+			    const char *note, struct buf *out)
+{
+	char id[NUMBER_BYTES], sequence[NUMBER_BYTES], first_row_id[NUMBER_BYTES], parent[NUMBER_BYTES] = "null";
+	struct avro_property properties[6] = {
+		{ "format-version", snapshot->has_row_ids ? "3" : "2" },
+		{ "snapshot-id", id },
+		{ "sequence-number", sequence },
 		{ "parent-snapshot-id", parent },
 	};
+	size_t properties_n = 4;
+	int64_t next_row_id = snapshot->first_row_id;
 	struct avro_writer writer;
 
 	snprintf(id, sizeof id, "%" PRId64, snapshot->id);
 	snprintf(sequence, sizeof sequence, "%" PRId64, snapshot->sequence);
+	snprintf(first_row_id, sizeof first_row_id, "%" PRId64, snapshot->first_row_id);
 	if (snapshot->parent_id != -1)
 		snprintf(parent, sizeof parent, "%" PRId64, snapshot->parent_id);
-	avro_begin_file(&writer, out, list_schema, properties, sizeof properties / sizeof *properties);
+	if (snapshot->has_row_ids)
+		properties[properties_n++] = (struct avro_property){ "first-row-id", first_row_id };
+	if (note)
+		properties[properties_n++] = (struct avro_property){ NOTE_PROPERTY, note };
+	avro_begin_file(&writer, out, snapshot->has_row_ids ? list_schema_3 : list_schema_2, properties, properties_n);
 	for (size_t i = 0; i < n; i++) {
 		put_entry(&writer.block, &entries[i]);
+		if (snapshot->has_row_ids)
+			put_first_row_id(&writer.block, &entries[i], &next_row_id);
 		avro_end_record(&writer);
 	}
 	avro_end_file(&writer);
+	return next_row_id - snapshot->first_row_id;
 }
 
 /* ---- reading, by the file's own schema ---- */
@@ -241,6 +292,10 @@ static void read_field(struct avro_reader *reader, const struct field *field, st
 	case ID_DELETED_ROWS:
 		entry->deleted_rows = get_long(reader, field->type);
 		break;
+	case ID_FIRST_ROW:
+		entry->first_row_id = get_long(reader, field->type);
+		entry->has_first_row_id = true;
+		break;
 	case ID_PARTITIONS:
 		copy_summaries(reader, field->type, &entry->rest);
 		break;
@@ -258,7 +313,7 @@ static void read_entry(struct avro_reader *reader, const json_t *record, struct 
 	*ret = (struct manifest_file){ .path = NULL };
 	buf_init(&ret->rest, MANIFEST_BYTES_MAX);
 	for (size_t at = 0; next_field(reader, record, &at, &field);) {
-		uint32_t bit = field.id >= ID_PATH && field.id <= ID_KEY_METADATA ? BIT(field.id) : 0;
+		uint32_t bit = field.id >= ID_PATH && field.id <= ID_FIRST_ROW ? BIT(field.id) : 0;
 
 		if (seen & bit)
 			avro_fail(reader, "its schema has a field id twice");
@@ -304,6 +359,18 @@ bool manifest_list_read(struct bytes content, struct manifest_list *list, char *
 	if (reader.error)
 		snprintf(why, MANIFEST_WHY_BYTES, "the manifest list cannot be read: %s", reader.error);
 	return !reader.error;
+}
+
+bool manifest_list_read_note(struct bytes content, struct buf *out)
+{
+	struct avro_reader reader;
+
+	avro_open(&reader, content, MANIFEST_BYTES_MAX);
+	struct str note = avro_property(&reader, NOTE_PROPERTY);
+
+	buf_put_str(out, note);
+	avro_close(&reader);
+	return note.len > 0;
 }
 
 void manifest_file_release(struct manifest_file *file)

@@ -14,6 +14,7 @@
 #define PARQUET_WHY_BYTES 256
 #define COLUMN_BOUND_BYTES 64
 #define PARQUET_ROW_VALUES_MAX (4 << 20)	/* of primitive columns in one row, nulls included */
+#define PARQUET_READ_VALUES_MAX (1 << 20)
 
 enum parquet_codec { PARQUET_UNCOMPRESSED, PARQUET_SNAPPY, PARQUET_GZIP, PARQUET_ZSTD };
 
@@ -39,7 +40,10 @@ struct file_statistics {
 struct parquet_schema;
 struct parquet_writer;
 
-/* columns: see row.h. NULL: why (PARQUET_WHY_BYTES) names the column that cannot be written. */
+/*
+ * columns: see row.h. NULL: why (PARQUET_WHY_BYTES) names the column that cannot be written. An optional column of a
+ * type that only Iceberg's format 3 has is left out of the file, so it must be null in every row.
+ */
 struct parquet_schema *parquet_schema_new(const json_t *columns, enum parquet_codec codec, char *why);
 void parquet_schema_free(struct parquet_schema *schema);
 
@@ -60,5 +64,11 @@ size_t parquet_writer_memory(const struct parquet_writer *writer);
 void parquet_writer_finish(struct parquet_writer *writer, struct buf *out, struct file_statistics *ret);
 /* Drops an unfinished file. writer may be NULL. */
 void parquet_writer_free(struct parquet_writer *writer);
+
+/*
+ * Calls on_value() for each value of a file that such a writer has made with zstd, of one required string column.
+ * False: the file is damaged or of another kind, which may show only after some calls.
+ */
+bool parquet_read_strings(struct bytes file, void (*on_value)(void *ctx, struct str value), void *ctx);
 
 #endif

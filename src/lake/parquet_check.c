@@ -99,6 +99,8 @@ static bool check_children(struct check *c, const struct parquet_field *field)
 
 static bool check_nested(struct check *c, const struct parquet_field *field)
 {
+	if (field->type == FIELD_OMITTED)
+		return refuse(c, field, "its type is not one of Iceberg's format 2");
 	if (field->type == FIELD_STRUCT)
 		return check_children(c, field);
 	const uint8_t *p = cursor_take(&c->in, ROW_LENGTH_BYTES);
@@ -159,10 +161,9 @@ bool parquet_get_int64(const struct parquet_schema *schema, struct bytes row, si
 	const struct parquet_field *field = &schema->fields[1];
 	const uint8_t *p = row.p;
 
-	must(column < schema->fields[0].children_n);
 	for (size_t i = 0; i < column; i++, field += field->span)
 		p = skip_value(field, p);
-	must(field->row_bytes == sizeof *ret);
+	must(field < schema->fields + schema->fields_n && field->row_bytes == sizeof *ret);
 	if (*p == ROW_NULL)
 		return false;
 	*ret = (int64_t)le64_get(p + 1);

@@ -128,13 +128,17 @@ static void put_schema(struct thrift *t, const struct parquet_schema *schema)
 {
 	size_t n = schema->fields_n;
 
-	for (size_t i = 0; i < schema->fields_n; i++)
+	for (size_t i = 0; i < schema->fields_n; i++) {
 		n += repeated_group_of(&schema->fields[i]) != NULL;
+		n -= schema->fields[i].type == FIELD_OMITTED;
+	}
 	thrift_list(t, 2, THRIFT_STRUCT, n);
 	put_group(t, NONE, schema->fields[0].name, schema->fields[0].children_n);
 	for (size_t i = 1; i < schema->fields_n; i++) {
 		const struct parquet_field *field = &schema->fields[i];
 
+		if (field->type == FIELD_OMITTED)
+			continue;
 		put_schema_element(t, field);
 		if (repeated_group_of(field))
 			put_group(t, REPEATED, repeated_group_of(field), field->children_n);

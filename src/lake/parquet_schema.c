@@ -14,6 +14,7 @@
 #define PRECISION_INT32_MAX 9
 #define PRECISION_INT64_MAX 18
 #define PATH_BYTES 120
+#define NOT_OF_FORMAT_2 "its type is not one of Iceberg's format 2"
 
 static const struct {
 	const char *name;
@@ -149,6 +150,29 @@ static bool parse_primitive(struct str text, struct parquet_field *field)
 
 /* ---- the tree ---- */
 
+/* Whether nothing of the type can be written, because it is made of the types that format 3 has added. */
+static bool needs_format_3(const json_t *type, unsigned depth)
+{
+	static const char *const added[] = { "unknown", "variant", "timestamp_ns", "timestamptz_ns", "geometry",
+					     "geography" };
+	static const char *const parts[] = { "element", "key", "value" };
+	struct str name = str_of(json_string_value(type));
+	const json_t *members = json_object_get(type, "fields");
+
+	if (!type || depth > ROW_DEPTH_MAX)
+		return false;
+	for (size_t i = 0; name.len > 0 && i < sizeof added / sizeof *added; i++)
+		if (str_has_prefix(name, str_of(added[i])))
+			return true;
+	for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
+		if (needs_format_3(json_object_get(type, parts[i]), depth + 1))
+			return true;
+	for (size_t i = 0; i < json_array_size(members); i++)
+		if (!needs_format_3(json_object_get(json_array_get(members, i), "type"), depth + 1))
+			return false;
+	return json_array_size(members) > 0;
+}
+
 static bool add_field(struct parquet_schema *schema, uint32_t parent, const struct declaration *declaration,
 		      unsigned depth, char *why);
 
@@ -170,6 +194,8 @@ static bool add_members(struct parquet_schema *schema, uint32_t at, const json_t
 		if (!add_field(schema, at, &declaration, depth, why))
 			return false;
 	}
+	if (schema->fields[at].children_n == 0)
+		return parquet_blame_field(schema, &schema->fields[at + 1], NOT_OF_FORMAT_2, why);
 	return true;
 }
 
@@ -193,7 +219,7 @@ static bool add_nested(struct parquet_schema *schema, uint32_t at, const json_t 
 		return add_field(schema, at, &element, depth, why);
 	}
 	if (!str_is(kind, "map"))
-		return parquet_blame_field(schema, field, "its type is not one of Iceberg's format 2", why);
+		return parquet_blame_field(schema, field, NOT_OF_FORMAT_2, why);
 	const struct declaration key = { "key", json_object_get(type, "key-id"), json_object_get(type, "key"), true };
 	const struct declaration value = { "value", json_object_get(type, "value-id"), json_object_get(type, "value"),
 					   json_is_true(json_object_get(type, "value-required")) };
@@ -205,7 +231,7 @@ static bool add_nested(struct parquet_schema *schema, uint32_t at, const json_t 
 static bool add_primitive(struct parquet_schema *schema, struct parquet_field *field, const char *type, char *why)
 {
 	if (!parse_primitive(str_of(type), field))
-		return parquet_blame_field(schema, field, "its type is not one of Iceberg's format 2", why);
+		return parquet_blame_field(schema, field, NOT_OF_FORMAT_2, why);
 	if (++schema->columns_n > ROW_COLUMNS_MAX)
 		return parquet_blame_field(schema, field, "the table has too many columns", why);
 	return true;
@@ -226,8 +252,9 @@ static bool add_field(struct parquet_schema *schema, uint32_t parent, const stru
 	bool repeats = outer->type != FIELD_STRUCT;
 	json_int_t id = json_integer_value(declaration->id);
 	uint32_t at = (uint32_t)schema->fields_n;
+	bool is_omitted = !repeats && !declaration->is_required && needs_format_3(declaration->type, depth);
 
-	outer->children_n++;
+	outer->children_n += !is_omitted;
 	vector_push(schema->fields, schema->fields_n, schema->fields_capacity, (struct parquet_field){
 		.first_column = schema->columns_n,
 		.definition = (uint8_t)(outer->definition + repeats + !declaration->is_required),
@@ -239,6 +266,11 @@ static bool add_field(struct parquet_schema *schema, uint32_t parent, const stru
 	});
 	if (!json_is_integer(declaration->id) || id < 0 || id > INT32_MAX)
 		return parquet_blame_field(schema, &schema->fields[at], "it has no valid id", why);
+	if (is_omitted) {
+		schema->fields[at].type = FIELD_OMITTED;
+		close_field(schema, at);
+		return true;
+	}
 	const char *primitive = json_string_value(declaration->type);
 	bool is_valid = primitive ? add_primitive(schema, &schema->fields[at], primitive, why) :
 				    add_nested(schema, at, declaration->type, depth + 1, why);

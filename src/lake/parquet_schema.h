@@ -8,9 +8,24 @@
 #define ROW_DECIMAL_BYTES 16
 
 enum field_type {
-	FIELD_BOOLEAN, FIELD_INT, FIELD_LONG, FIELD_FLOAT, FIELD_DOUBLE, FIELD_DATE, FIELD_TIME, FIELD_TIMESTAMP,
-	FIELD_TIMESTAMPTZ, FIELD_STRING, FIELD_BINARY, FIELD_UUID, FIELD_FIXED, FIELD_DECIMAL,
-	FIELD_STRUCT, FIELD_LIST, FIELD_MAP,
+	FIELD_BOOLEAN,
+	FIELD_INT,
+	FIELD_LONG,
+	FIELD_FLOAT,
+	FIELD_DOUBLE,
+	FIELD_DATE,
+	FIELD_TIME,
+	FIELD_TIMESTAMP,
+	FIELD_TIMESTAMPTZ,
+	FIELD_STRING,
+	FIELD_BINARY,
+	FIELD_UUID,
+	FIELD_FIXED,
+	FIELD_DECIMAL,
+	FIELD_STRUCT,
+	FIELD_LIST,
+	FIELD_MAP,
+	FIELD_OMITTED,			/* it is null in every row, and the file does not have it */
 };
 
 enum physical_type {			/* with Parquet's numbers */
@@ -24,7 +39,7 @@ struct parquet_field {
 	enum physical_type physical;	/* of a primitive field */
 	uint32_t row_bytes;		/* of a primitive value in a row; 0: it has a length */
 	uint32_t plain_bytes;		/* likewise in a page */
-	uint32_t span, children_n;
+	uint32_t span, children_n;	/* the children that the file has */
 	uint32_t first_column, columns_n;	/* the primitive fields within the span */
 	uint8_t definition;		/* the level of a value that is not null */
 	uint8_t repetition;		/* the number of lists and maps around it */

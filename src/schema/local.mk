@@ -2,7 +2,8 @@
 noinst_LIBRARIES += src/schema/libschema.a src/schema/libformats.a
 src_schema_libschema_a_SOURCES = %D%/converter.c %D%/converter.h %D%/iso_time.c %D%/iso_time.h %D%/protocol.h \
 	%D%/registry.c %D%/registry.h %D%/serde.c %D%/serde.h %D%/field.c %D%/field.h %D%/primitive.c %D%/primitive.h \
-	%D%/frame.h %D%/decimal.c %D%/decimal.h %D%/json_text.c %D%/json_text.h %D%/filter.c %D%/filter.h \
+	%D%/frame.h %D%/column_default.c %D%/column_default.h \
+	%D%/decimal.c %D%/decimal.h %D%/json_text.c %D%/json_text.h %D%/filter.c %D%/filter.h \
 	%D%/filter_in.h %D%/filter_parse.c %D%/schema_file.c %D%/schema_file.h
 src_schema_libschema_a_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS) -DSBINDIR='"$(sbindir)"'
 SCHEMA_LIBS = src/schema/libschema.a -lm

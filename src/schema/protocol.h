@@ -8,9 +8,10 @@
  * or JSON. The references are all direct and indirect ones, each after those that it needs. `message` names one of the
  * messages of a Protobuf schema; the default is the first.
  *
- * A variant (4 bytes) is the one of a schema's messages that a record has; 0 is the default, and the only one in Avro
- * and JSON. Its columns are as in lake/row.h, without ids and `required`. A field with SCHEMA_ON_DEMAND is nearly
- * always null, so that a table needs it only when it has a value.
+ * A variant (4 bytes) is the one of a schema's messages that a record has; 0 is the default. In Avro and JSON it is
+ * the branch of a union or a oneOf at the top level. Its columns are as in lake/row.h, without ids and `required`. A
+ * field with SCHEMA_ON_DEMAND is nearly always null, so that a table needs it only when it has a value. A type such as
+ * "long as timestamp-millis" is a number or a string of which Kafka Connect's schema says that it stands for a time.
  */
 #ifndef SCHEMA_PROTOCOL_H
 #define SCHEMA_PROTOCOL_H
@@ -24,6 +25,7 @@
 #define SCHEMA_MEMORY_MIB 512
 #define SCHEMA_VARIANT_BYTES 4
 #define SCHEMA_ON_DEMAND "on-demand"
+#define SCHEMA_AS_TIME " as "
 #define SCHEMA_NO_PROTOBUF \
 	"Moldau was built without Protobuf: install libprotobuf-dev and libprotoc-dev (dnf: protobuf-devel), " \
 	"then configure and build it again"
@@ -43,8 +45,10 @@ enum schema_operation {
 	SCHEMA_COLUMNS,			/* of a variant */
 	SCHEMA_ROW_FRAMED,		/* as SCHEMA_DECODE_FRAMED, to a variant and a row with its columns */
 	SCHEMA_ROW_ANY,			/* the same for SCHEMA_DECODE_ANY */
+	SCHEMA_ROW,			/* the same for SCHEMA_DECODE */
+	SCHEMA_TYPE,			/* of a variant: 1 byte, whether it is one of several; then its name, if any */
 };
 
-#define schema_operation_makes_row(operation) ((operation) == SCHEMA_ROW_FRAMED || (operation) == SCHEMA_ROW_ANY)
+#define schema_operation_makes_row(operation) ((operation) >= SCHEMA_ROW_FRAMED && (operation) <= SCHEMA_ROW)
 
 #endif

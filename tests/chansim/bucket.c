@@ -1,6 +1,5 @@
 /* bucket.c - a bucket whose requests fail, lose their responses, or take effect long afterwards. See world.h. */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/search.h"
 #include "base/strings.h"
@@ -8,7 +7,6 @@
 #include "world.h"
 
 #define LATE_MS_MOST 60000
-#define NUMBER_AT (sizeof "/data/SSSSSSSS-SSSS-SSSS-KKKK-" - 1)
 
 static size_t find_place(const char *url)
 {
@@ -42,11 +40,8 @@ void bucket_remove(const char *url)
 void bucket_store(const char *url, struct bytes content)
 {
 	struct object object = { copy_text(url), (uint8_t *)mem_strdup((const char *)content.p, (size_t)content.len),
-				 (size_t)content.len, .version = ++world.versions };
-	const char *data = strstr(url, "/data/");
+				 (size_t)content.len, ++world.versions, world.now_ms };
 
-	if (data && strlen(data) > NUMBER_AT)
-		object.is_late = strtoll(data + NUMBER_AT, NULL, 10) <= world.last_number;
 	bucket_remove(url);
 	size_t at = find_place(url);
 
@@ -200,12 +195,12 @@ static int remove_object(struct buckets *buckets, const char *url, char *why)
 	return request_end(p, fate, OK);
 }
 
-static int list_objects(struct buckets *buckets, const char *prefix, json_t *ret_urls, char *why)
+static int list_objects(struct buckets *buckets, const char *prefix, size_t limit, json_t *ret_urls, char *why)
 {
 	struct process *p = process_of(buckets, buckets);
 	enum fate fate = request_begin(p, SERVICE_STORE, why);
 
-	for (size_t i = find_place(prefix); i < world.objects_n && json_array_size(ret_urls) < 1000; i++) {
+	for (size_t i = find_place(prefix); i < world.objects_n && json_array_size(ret_urls) < limit; i++) {
 		if (strncmp(world.objects[i].url, prefix, strlen(prefix)) != 0)
 			break;
 		json_array_append_new(ret_urls, json_string_nocheck(world.objects[i].url));

@@ -1,14 +1,11 @@
-/* catalog.c - a REST catalog with one table, and another engine that works on that table. See world.h. */
+/* catalog.c - a REST catalog with one table. See world.h. */
 #include <stdio.h>
 
 #include "auth/json.h"
+#include "base/assert.h"
 #include "base/strings.h"
-#include "base/vector.h"
 #include "channel/iceberg/metadata.h"
-#include "lake/manifest.h"
 #include "world.h"
-
-#define PROGRESS_KEY "moldau.channel.orders"
 
 static int64_t get_number(const json_t *object, const char *name)
 {
@@ -29,44 +26,75 @@ static bool holds(const json_t *requirement)
 	return get_number(requirement, "last-assigned-field-id") == get_number(world.table, "last-column-id");
 }
 
-static void set_current(int64_t id)
+static void set_ref(const char *name, const char *type, int64_t id)
 {
-	json_object_set_new(world.table, "current-snapshot-id", json_integer(id));
-	json_object_set_new(world.table, "refs",
-			    json_pack("{s{sI ss}}", "main", "snapshot-id", (json_int_t)id, "type", "branch"));
+	json_object_set_new(json_object_get(world.table, "refs"), name,
+			    json_pack("{sI ss}", "snapshot-id", (json_int_t)id, "type", type));
+	if (strcmp(name, "main") == 0)
+		json_object_set_new(world.table, "current-snapshot-id", json_integer(id));
 }
 
-static void add_snapshot(json_t *snapshot)
+void catalog_set_current(int64_t id)
 {
-	struct str text = metadata_get_progress(snapshot, PROGRESS_KEY);
-	char why[CHANNEL_WHY_BYTES];
-	struct progress progress;
+	set_ref("main", "branch", id);
+}
+
+struct str catalog_find_progress(const json_t *snapshot)
+{
+	struct str text = metadata_get_progress(snapshot, "moldau.channel.orders");
+
+	return text.len >= 0 ? text : metadata_get_progress(snapshot, "moldau.channel.renamed");
+}
+
+void catalog_add_snapshot(json_t *snapshot)
+{
+	int64_t next_row_id = get_number(snapshot, "first-row-id") + get_number(snapshot, "added-rows");
 
 	json_array_append_new(json_object_get(world.table, "snapshots"), json_deep_copy(snapshot));
 	json_object_set_new(world.table, "last-sequence-number", json_integer(get_number(snapshot, "sequence-number")));
-	if (text.len < 0)
+	if (metadata_has_row_ids(world.table))
+		json_object_set_new(world.table, "next-row-id", json_integer(next_row_id));
+	if (catalog_find_progress(snapshot).len < 0)
 		return;
-	trace("snapshot %s", text.p);
-	must(progress_read(text, &progress, why));
-	world.last_number = progress.number;
-	memcpy(world.series, progress.series, sizeof world.series - 1);
 	world.has_progress = true;
 	world.awaits_commit = false;
-	progress_release(&progress);
+	check_snapshot(snapshot, NULL, world.committed_files);
+}
+
+static void check_policy(const json_t *snapshot)
+{
+	json_t *history = metadata_list_history(world.table);
+	int64_t age_ms = START_WALL_MS + world.now_ms - get_number(snapshot, "timestamp-ms");
+
+	if ((int64_t)json_array_size(history) <= world.kept_n && !world.was_replaced)
+		fail("POLICY", "the channel leaves fewer than %lld snapshots", (long long)world.kept_n);
+	if (age_ms < world.kept_ms && !world.had_wrong_clock)
+		fail("POLICY", "the channel expires a snapshot after %lld ms", (long long)age_ms);
+	json_decref(history);
 }
 
 static void remove_snapshot(int64_t id)
 {
-	json_t *snapshots = json_object_get(world.table, "snapshots");
+	json_t *snapshots = json_object_get(world.table, "snapshots"), *ref;
+	const char *name;
 
-	if (id == get_number(world.table, "current-snapshot-id"))
-		fail("READABLE", "the current snapshot has expired");
-	for (size_t i = json_array_size(snapshots); i-- > 0;)
-		if (get_number(json_array_get(snapshots, i), "snapshot-id") == id)
-			json_array_remove(snapshots, i);
+	json_object_foreach(json_object_get(world.table, "refs"), name, ref)
+		if (get_number(ref, "snapshot-id") == id)
+			fail("READABLE", "the snapshot of %s has expired", name);
+	for (size_t i = json_array_size(snapshots); i-- > 0;) {
+		const json_t *snapshot = json_array_get(snapshots, i);
+
+		if (get_number(snapshot, "snapshot-id") != id)
+			continue;
+		trace("the channel expires the snapshot of sequence %lld",
+		      (long long)get_number(snapshot, "sequence-number"));
+		if (catalog_find_progress(snapshot).len >= 0)
+			check_policy(snapshot);
+		json_array_remove(snapshots, i);
+	}
 }
 
-static void add_schema(const json_t *update)
+void catalog_add_schema(const json_t *update)
 {
 	const json_t *before = json_object_get(metadata_get_schema(world.table), "fields");
 	json_t *schema = json_deep_copy(json_object_get(update, "schema"));
@@ -85,44 +113,69 @@ static void add_schema(const json_t *update)
 	json_object_set(world.table, "current-schema-id", json_object_get(schema, "schema-id"));
 }
 
+static void set_properties(json_t *properties)
+{
+	const char *name;
+	json_t *value;
+
+	json_object_foreach(properties, name, value)
+		trace("%s = %s", name, json_string_value(value));
+	json_object_update(json_object_get(world.table, "properties"), properties);
+}
+
 static void apply_update(const json_t *update)
 {
 	struct str action = json_member_str(update, "action");
 	const json_t *ids = json_object_get(update, "snapshot-ids");
 
 	if (str_is(action, "add-snapshot"))
-		add_snapshot(json_object_get(update, "snapshot"));
+		catalog_add_snapshot(json_object_get(update, "snapshot"));
 	else if (str_is(action, "set-snapshot-ref"))
-		set_current(get_number(update, "snapshot-id"));
+		set_ref(json_member_str(update, "ref-name").p, json_member_str(update, "type").p,
+			get_number(update, "snapshot-id"));
 	else if (str_is(action, "set-properties"))
-		json_object_update(json_object_get(world.table, "properties"), json_object_get(update, "updates"));
+		set_properties(json_object_get(update, "updates"));
 	else if (str_is(action, "add-schema"))
-		add_schema(update);
+		catalog_add_schema(update);
 	else
 		must(str_is(action, "set-current-schema") || str_is(action, "remove-snapshots"));
-	for (size_t i = 0; i < json_array_size(ids); i++)
-		remove_snapshot(json_integer_value(json_array_get(ids, i)));
+	/* Catalogs of Iceberg 1.8 and earlier take no more than one. */
+	must(json_array_size(ids) <= 1);
+	if (ids)
+		remove_snapshot(json_integer_value(json_array_get(ids, 0)));
+}
+
+static bool is_acceptable(const json_t *update)
+{
+	const json_t *snapshot = json_object_get(update, "snapshot");
+
+	if (str_is(json_member_str(update, "type"), "tag"))
+		return !world.refuses_tags || is_calm();
+	if (!snapshot)
+		return true;
+	if (metadata_has_row_ids(world.table) &&
+	    get_number(snapshot, "first-row-id") < get_number(world.table, "next-row-id"))
+		return false;
+	/* Only some catalogs have this rule, so nothing may rely on it but what a rollback makes of a late commit. */
+	return !world.was_rolled_back ||
+	       get_number(snapshot, "sequence-number") > get_number(world.table, "last-sequence-number");
 }
 
 int catalog_apply(const json_t *request)
 {
 	const json_t *requirements = json_object_get(request, "requirements");
 	const json_t *updates = json_object_get(request, "updates");
-	const json_t *snapshot = json_object_get(json_array_get(updates, 0), "snapshot");
 
 	if (!world.table)
 		return E_NOENT;
 	for (size_t i = 0; i < json_array_size(requirements); i++)
 		if (!holds(json_array_get(requirements, i)))
 			return E_CONFLICT;
-	/* Only some catalogs have this rule, so nothing may rely on it but what a rollback makes of a late commit. */
-	if (snapshot && world.was_rolled_back &&
-	    get_number(snapshot, "sequence-number") <= get_number(world.table, "last-sequence-number"))
-		return E_BAD;
+	for (size_t i = 0; i < json_array_size(updates); i++)
+		if (!is_acceptable(json_array_get(updates, i)))
+			return E_BAD;
 	for (size_t i = 0; i < json_array_size(updates); i++)
 		apply_update(json_array_get(updates, i));
-	if (snapshot)
-		check_snapshot(snapshot, NULL, world.committed_files);
 	return OK;
 }
 
@@ -156,7 +209,6 @@ static int create_table(struct catalog *catalog, const json_t *request, json_t *
 	if (world.table || fate == FATE_REFUSED)
 		return respond(p, fate, E_CONFLICT, ret);
 	world.tables_made++;
-	world.last_number = 0;
 	world.table = json_pack("{si so so si si s[o] si s[o] si s{} s[] si}", "format-version", 2, "table-uuid",
 				json_sprintf("table-%u", world.tables_made), "location",
 				json_sprintf("s3://lake/table-%u", world.tables_made), "last-sequence-number", 0,
@@ -164,6 +216,13 @@ static int create_table(struct catalog *catalog, const json_t *request, json_t *
 				"current-schema-id", 0, "partition-specs",
 				json_deep_copy(json_object_get(request, "partition-spec")), "default-spec-id", 0,
 				"properties", "snapshots", "current-snapshot-id", NO_SNAPSHOT);
+	json_object_set_new(world.table, "refs", json_object());
+	if (world.kept_n > 0)
+		json_object_set_new(world.table, "properties",
+				    json_pack("{so so}", "history.expire.min-snapshots-to-keep",
+					      json_sprintf("%lld", (long long)world.kept_n),
+					      "history.expire.max-snapshot-age-ms",
+					      json_sprintf("%lld", (long long)world.kept_ms)));
 	trace("the table is created");
 	return respond(p, fate, OK, ret);
 }
@@ -181,119 +240,3 @@ static int commit_table(struct catalog *catalog, const json_t *request, json_t *
 }
 
 const struct catalog_calls catalog_calls = { .load = load_table, .create = create_table, .commit = commit_table };
-
-/* ---- another engine ---- */
-
-static const json_t *get_current(void)
-{
-	return metadata_find_snapshot(world.table, get_number(world.table, "current-snapshot-id"));
-}
-
-static void store_file(char url[OBJECT_URL_BYTES], const char *kind, int64_t id, struct buf *content)
-{
-	(void)snprintf(url, OBJECT_URL_BYTES, "%s/%s-%lld", json_member_str(world.table, "location").p, kind,
-		       (long long)id);
-	bucket_store(url, bytes_of_buf(content));
-	buf_reset(content);
-}
-
-/* Rewrites all rows into one file, or only commits the same manifests again. */
-void engine_compact(void)
-{
-	const json_t *parent = get_current();
-	char url[OBJECT_URL_BYTES], why[MANIFEST_WHY_BYTES];
-	struct manifest_list list = { 0 };
-	struct buf content;
-
-	if (!parent)
-		return;
-	struct snapshot_identity identity = { (int64_t)(rng_next(&world.rng) >> 2) + 1,
-					      get_number(world.table, "last-sequence-number") + 1,
-					      get_number(parent, "snapshot-id") };
-	const struct object *old = bucket_find(json_member_str(parent, "manifest-list").p);
-
-	buf_init(&content, INT32_MAX);
-	check_snapshot(parent, &content, NULL);
-	if (content.len > 0 && one_in(2)) {
-		struct data_file file =
-			{ url, (int64_t)content.len, .statistics = { .rows = (int64_t)content.len / 8 } };
-		struct manifest_file entry = { 0 };
-
-		store_file(url, "other/data", identity.id, &content);
-		manifest_write(&(struct manifest_layout){ metadata_get_schema(world.table),
-							  metadata_get_spec(world.table) },
-			       &file, 1, &content, &entry);
-		store_file(url, "other/manifest", identity.id, &content);
-		entry.path = mem_strdup(url, strlen(url));
-		entry.sequence = entry.min_sequence = identity.sequence;
-		entry.added_snapshot_id = identity.id;
-		vector_push(list.v, list.n, list.capacity, entry);
-	} else if (old) {
-		must(manifest_list_read((struct bytes){ old->bytes, (int32_t)old->len }, &list, why));
-	}
-	buf_reset(&content);
-	manifest_list_write(list.v, list.n, &identity, &content);
-	store_file(url, "other/list", identity.id, &content);
-	json_t *snapshot = json_pack("{sI sI sI sI ss s{ss}}", "snapshot-id", (json_int_t)identity.id,
-				     "parent-snapshot-id", (json_int_t)identity.parent_id, "sequence-number",
-				     (json_int_t)identity.sequence, "timestamp-ms",
-				     (json_int_t)(START_WALL_MS + world.now_ms), "manifest-list", url, "summary",
-				     "operation", "replace");
-
-	add_snapshot(snapshot);
-	set_current(identity.id);
-	trace("another engine commits %zu manifests", list.n);
-	json_decref(snapshot);
-	manifest_list_release(&list);
-	buf_release(&content);
-}
-
-void engine_expire(void)
-{
-	json_t *snapshots = json_object_get(world.table, "snapshots");
-	json_t *current = json_deep_copy(get_current());
-
-	/* With the snapshots of a rollback goes every trace of it, so its rows stay deleted, as the manual says. */
-	if (current && !world.awaits_commit) {
-		trace("another engine expires all snapshots but the current one");
-		if (one_in(2))
-			json_object_del(current, "parent-snapshot-id");
-		json_array_clear(snapshots);
-		json_array_append(snapshots, current);
-		world.was_expired_by_others = true;
-	}
-	json_decref(current);
-}
-
-/* To an ancestor that the channel has made. One before all of those would be a table without its progress. */
-void engine_roll_back(void)
-{
-	const json_t *snapshot = get_current(), *target = NULL;
-
-	for (uint32_t steps = 1 + draw(5); snapshot && steps > 0; steps--) {
-		snapshot = metadata_find_snapshot(world.table, get_number(snapshot, "parent-snapshot-id"));
-		if (metadata_get_progress(snapshot, PROGRESS_KEY).len >= 0)
-			target = snapshot;
-	}
-	if (!target)
-		return;
-	trace("rollback to %s", metadata_get_progress(target, PROGRESS_KEY).p);
-	set_current(get_number(target, "snapshot-id"));
-	world.was_rolled_back = world.awaits_commit = true;
-}
-
-void engine_add_column(void)
-{
-	json_t *schema = json_deep_copy(metadata_get_schema(world.table));
-	int id = (int)get_number(world.table, "last-column-id") + 1;
-
-	json_object_set_new(schema, "schema-id",
-			    json_integer((json_int_t)json_array_size(json_object_get(world.table, "schemas"))));
-	json_array_append_new(json_object_get(schema, "fields"),
-			      json_pack("{si so sb ss}", "id", id, "name", json_sprintf("other%d", id),
-					"required", false, "type", "long"));
-	json_t *update = json_pack("{so si}", "schema", schema, "last-column-id", id);
-
-	add_schema(update);
-	json_decref(update);
-}

@@ -1,6 +1,6 @@
 check_PROGRAMS += tests/chansim/run
 tests_chansim_run_SOURCES = %D%/run.c %D%/world.h %D%/process.c %D%/topic.c %D%/bucket.c %D%/catalog.c %D%/values.c \
-	%D%/checks.c
+	%D%/checks.c %D%/engine.c
 # The channel is compiled again, with its planted bugs.
 tests_chansim_run_SOURCES += $(src_channel_libchannel_a_SOURCES)
 tests_chansim_run_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS) -DMUTANTS
@@ -11,12 +11,12 @@ tests_chansim_run_LDADD = $(LAKE_LIBS) $(SCHEMA_LIBS) src/auth/libauth.a src/wir
 TESTS += tests/chansim/run tests/chansim/mutants.sh
 dist_noinst_SCRIPTS += tests/chansim/mutants.sh
 
-CHANNEL_TEST_LIBS = src/channel/libchannel.a src/auth/libauth.a src/wire/libwire.a $(CONF_LIBS) $(BASE_LIBS) \
-	$(JANSSON_LIBS)
+CHANNEL_TEST_LIBS = src/channel/libchannel.a $(LAKE_LIBS) $(SCHEMA_LIBS) src/auth/libauth.a src/wire/libwire.a \
+	src/wire/libcodec.a $(CONF_LIBS) $(BASE_LIBS) $(CODEC_LIBS) $(JANSSON_LIBS)
 if HAVE_CRITERION
 check_PROGRAMS += tests/unit/test_channel_settings.tap
 TESTS += tests/unit/test_channel_settings.tap
-tests_unit_test_channel_settings_tap_SOURCES = tests/unit/channel/test_settings.c
+tests_unit_test_channel_settings_tap_SOURCES = tests/unit/channel/test_settings.c tests/unit/channel/test_expiry.c
 tests_unit_test_channel_settings_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
 tests_unit_test_channel_settings_tap_LDADD = $(CHANNEL_TEST_LIBS) $(CRITERION_LIBS)
 endif

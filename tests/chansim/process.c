@@ -144,7 +144,8 @@ static void *run_process(void *ctx)
 	arena_init(&p->arena, 4096, SIZE_MAX / 2);
 	buf_init(&p->rows, 1 << 20);
 	channel_run(&p->settings,
-		    &(struct channel_ports){ &p->host, &p->clock, &p->source, &p->buckets, &p->catalog, &p->decoder });
+		    &(struct channel_ports){ &p->host, &p->clock, &p->source, &p->buckets, &p->catalog,
+					     .decoder = &p->decoder });
 	trace("process %td %s", p - world.processes, p->is_killed ? "is killed" : "has stopped");
 	arena_release(&p->arena);
 	buf_release(&p->rows);
@@ -176,8 +177,11 @@ void process_start(struct process *p)
 		(void)snprintf(p->resume_token, sizeof p->resume_token, "%s", world.settings.resume_token);
 		p->settings.resume_token = p->resume_token;
 	}
+	if (world.has_two_names && p != world.processes)
+		p->settings.name = "renamed";
 	if (!is_calm() && one_in(6))
 		p->clock_error_ms = ((int64_t)draw(2000) - 1000) * 3600 * 1000;
+	world.had_wrong_clock |= p->clock_error_ms != 0;
 	trace("process %td starts, with a clock that is wrong by %lld ms", p - world.processes,
 	      (long long)p->clock_error_ms);
 	sem_init(&p->turn, 0, 0);

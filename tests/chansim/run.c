@@ -17,6 +17,7 @@
 #define CALM_MS 200000			/* longer than a pause, a late request and a snapshot's retention together */
 #define CATCH_UP_MS 120000
 #define CHECK_INTERVAL_MS 20000
+#define SCRIPTED_SEED 1000000
 
 struct world world;
 static char resume_token[80];
@@ -59,6 +60,7 @@ static struct process *draw_process(void)
 static void drop_table(void)
 {
 	trace("the table is dropped");
+	engine_forget_cleanup();
 	json_decref(world.table);
 	world.table = NULL;
 	world.was_dropped = true;
@@ -70,14 +72,19 @@ static void change_table(void)
 	uint32_t kind = draw(20);
 	bool keeps_history = world.history == HISTORY_KEPT;
 
-	if (kind < 10)
-		engine_compact();
+	/* Many seeds leave the table alone, since another engine's snapshot ends the channel's expiry. */
+	if (kind < 10 && world.seed % 11 < 8)
+		engine_commit(one_in(2) ? ENGINE_REWRITES : ENGINE_KEEPS_FILES);
 	else if (kind < 13 && world.seed % 3 == 0)
 		engine_expire();
-	else if (kind < 16)
+	else if (kind >= 13 && kind < 15)
 		engine_add_column();
-	else if (kind < 19 && world.seed % 4 == 1 && keeps_history)
-		engine_roll_back();
+	else if (kind == 15 && world.seed % 7 > 4)
+		engine_upgrade_format();
+	else if (kind > 15 && kind < 19 && world.seed % 4 == 1 && keeps_history)
+		engine_roll_back(1 + draw(5));
+	else if (kind > 17 && world.seed % 5 == 4 && keeps_history && !world.awaits_commit && world.has_progress)
+		engine_commit(ENGINE_REPLACES);
 	else if (kind == 19 && world.seed % 5 == 2 && keeps_history && !world.was_dropped && world.note[0])
 		drop_table();
 }
@@ -86,7 +93,7 @@ static void change_topic(void)
 {
 	uint32_t kind = draw(20);
 	bool may_change_history = world.seed % 2 == 0 && world.history == HISTORY_KEPT && !world.was_dropped &&
-				  world.has_progress;
+				  !world.was_replaced && world.has_progress;
 
 	/* Retention after a restore may remove all evidence of it, which the manual says. */
 	if (kind < 8)
@@ -121,18 +128,44 @@ static void cause_fault(void)
 		change_topic();
 }
 
+/*
+ * The table is rolled back, another engine commits, and the abandoned snapshots expire, all while the topic cannot be
+ * read. The channel's maintenance then runs before it has delivered the lost records again. No random seed gets there.
+ */
+static void follow_script(void)
+{
+	if (world.now_ms == 20000)
+		for (int32_t i = 0; i < world.partitions; i++)
+			world.logs[i].offline_until_ms = 150000;
+	if (world.now_ms != 30000)
+		return;
+	engine_roll_back(5);
+	must(world.was_rolled_back);
+	engine_commit(ENGINE_KEEPS_FILES);
+	engine_expire_abandoned();
+}
+
 /* ---- the operator ---- */
+
+static void ask_for_redelivery(void)
+{
+	trace("some poison can be converted, and the operator has the dead letters delivered");
+	world.settings.redelivery_token = world.settings.redelivery_token ? "second" : "first";
+	for (size_t i = 0; i < world.processes_n; i++)
+		world.processes[i].is_stopping = true;
+}
 
 static void resume(const json_t *status)
 {
 	const json_t *problem = json_array_get(json_object_get(status, "problems"), 0);
 	bool lacks_table = str_is(json_member_str(problem, "code"), "destination_missing");
+	bool has_lost_table = world.was_dropped || world.was_replaced;
 	struct str token = json_member_str(status, "resume_token");
 
 	/* Another process may have made the table since this one has looked. It looks again by itself. */
-	if (lacks_table && !world.was_dropped && !is_calm())
+	if (lacks_table && !has_lost_table && !is_calm())
 		return;
-	if (token.len < 0 || (lacks_table ? !world.was_dropped : world.history == HISTORY_KEPT)) {
+	if (token.len < 0 || (lacks_table ? !has_lost_table : world.history == HISTORY_KEPT)) {
 		fail("SUSPENDS", "without a cause: %s", json_member_str(problem, "message").p);
 		return;
 	}
@@ -166,6 +199,8 @@ static bool has_caught_up(const json_t *status)
 		struct str code = json_member_str(json_array_get(problems, i), "code");
 
 		names_gap |= str_is(code, "offsets_missed");
+		if (world.refuses_tags && str_is(code, "dead_letters_unprotected"))
+			continue;
 		if (!str_is(code, "offsets_missed") && !str_is(code, "dead_letters"))
 			return false;
 	}
@@ -185,9 +220,11 @@ static void end_run(void)
 		free(text);
 	}
 	if (!world.broken)
-		check_records(true);
-	if (!world.broken)
 		check_orphans();
+	if (!world.broken && !world.refuses_tags)
+		engine_remove_orphans();
+	if (!world.broken)
+		check_records(true);
 	world.is_over = true;
 	for (size_t i = 0; i < world.processes_n; i++)
 		world.processes[i].is_killed = true;
@@ -196,11 +233,13 @@ static void end_run(void)
 void world_tick(void)
 {
 	bucket_serve_late();
-	if (!is_calm()) {
-		world.calm_version = world.versions;
-		if (one_in(6))
-			cause_fault();
-	}
+	engine_clean_up_if_due();
+	if (world.seed == SCRIPTED_SEED)
+		follow_script();
+	if (!is_calm() && one_in(6))
+		cause_fault();
+	if (is_curable(1) && (!world.settings.redelivery_token || (!is_calm() && one_in(100))))
+		ask_for_redelivery();
 	if (world.now_ms >= world.quiet_ms)
 		topic_produce(true);
 	else if (one_in(is_calm() ? 12 : 2))
@@ -237,6 +276,7 @@ static struct channel_settings draw_settings(void)
 		.snapshot_retention_ms = 2000 + draw(20000),
 	};
 
+	s.removal_delay_ms = s.snapshot_retention_ms;
 	s.is_parquet = s.is_iceberg || one_in(2);
 	if (s.is_parquet && one_in(2))
 		s.converter = CONVERTER_SCHEMA;
@@ -247,15 +287,50 @@ static struct channel_settings draw_settings(void)
 	return s;
 }
 
-static bool run_seed(uint64_t seed, bool traces)
+static void draw_world(void)
 {
-	world = (struct world){ .seed = seed, .traces = traces, .committed_files = json_object() };
-	resume_token[0] = 0;
-	rng_init(&world.rng, seed);
 	world.settings = draw_settings();
 	world.processes_n = 1 + draw(PROCESSES);
+	world.has_two_names = world.settings.is_iceberg && one_in(3);
+	world.refuses_tags = one_in(10);
 	world.failure_percent = one_in(3) ? 0 : draw(12);
 	world.calm_ms = 60000 + draw(140000);
+	if (one_in(4)) {
+		world.kept_n = 1 + draw(5);
+		world.kept_ms = draw(40000);
+	}
+	if (world.settings.converter == CONVERTER_SCHEMA && one_in(2))
+		world.cure_ms = 1 + draw((uint32_t)world.calm_ms);
+}
+
+static void set_up_script(void)
+{
+	world.settings = (struct channel_settings){
+		.name = "orders",
+		.id = "one",
+		.topic = "orders",
+		.start = SOURCE_EARLIEST,
+		.freshness_ms = 1000,
+		.memory_bytes = 1u << 20,
+		.is_iceberg = true,
+		.is_parquet = true,
+		.maintains_table = true,
+		.snapshot_retention_ms = 25000,
+		.removal_delay_ms = 25000,
+	};
+	world.processes_n = 1;
+}
+
+static bool run_seed(uint64_t seed, bool traces)
+{
+	world = (struct world){ .seed = seed, .traces = traces, .committed_files = json_object(),
+				.replaced_files = json_object() };
+	resume_token[0] = 0;
+	rng_init(&world.rng, seed);
+	if (seed == SCRIPTED_SEED)
+		set_up_script();
+	else
+		draw_world();
 	world.quiet_ms = world.calm_ms + CALM_MS;
 	trace("%s, %zu processes, %u %% of the requests fail until %lld", world.settings.is_iceberg ? "Iceberg" : "S3",
 	      world.processes_n, world.failure_percent, (long long)world.calm_ms);
@@ -265,6 +340,8 @@ static bool run_seed(uint64_t seed, bool traces)
 	bucket_release();
 	json_decref(world.table);
 	json_decref(world.committed_files);
+	json_decref(world.replaced_files);
+	engine_forget_cleanup();
 	mem_free(world.records);
 	return !world.broken;
 }
@@ -294,6 +371,8 @@ int main(int argc, char **argv)
 		}
 	}
 	(void)setvbuf(stdout, NULL, _IOLBF, 0);
+	if (from == 1 && !wanted)
+		failed += !run_seed(SCRIPTED_SEED, false);
 	for (uint64_t seed = from; seed < from + seeds; seed++) {
 		failed += !run_seed(seed, traces);
 		/* With a planted bug, success is to find it. */

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "auth/json.h"
+#include "base/be.h"
 #include "base/strings.h"
 #include "base/vector.h"
 #include "lake/row.h"
@@ -137,7 +138,7 @@ static int decode_values(struct decoder *decoder, struct decoding *values, size_
 
 		if (!has_column(p->columns.fields, d->value.p[8]))
 			break;
-		d->row = d->value.p[9] ? BYTES_NULL : bytes_of_buf(&p->rows);
+		d->row = d->value.p[9] && !is_curable(be64_get(d->value.p)) ? BYTES_NULL : bytes_of_buf(&p->rows);
 		d->reason = "it is poison";
 	}
 	return OK;

@@ -40,6 +40,17 @@ enum history_event { HISTORY_KEPT,
 		     HISTORY_MOVED,
 		     HISTORY_RECREATED };
 
+enum engine_commit { ENGINE_KEEPS_FILES,
+		     ENGINE_REWRITES,
+		     ENGINE_REPLACES };
+
+struct cleanup {			/* of the files, some time after another engine's expiry */
+	json_t *expired, *kept;		/* arrays of snapshots; NULL: none is under way */
+	json_t *ancestors;		/* an index of the current snapshot's, before the expiry */
+	bool is_incremental;
+	int64_t due_ms;
+};
+
 struct record {				/* its id is its index in world.records */
 	int32_t partition;
 	int64_t offset, timestamp;
@@ -81,7 +92,7 @@ struct object {
 	uint8_t *bytes;
 	size_t len;
 	uint64_t version;
-	bool is_late;			/* it was put when its delivery's number was taken already */
+	int64_t stored_ms;
 };
 
 struct late_request {
@@ -155,15 +166,20 @@ struct world {
 
 	struct object *objects;		/* sorted by URL */
 	size_t objects_n, objects_capacity;
-	uint64_t versions, calm_version;	/* the last one, and the last one when the faults ended */
+	uint64_t versions;
 	json_t *table;			/* NULL: there is none */
-	int64_t last_number;		/* that the channel has committed to it */
-	char series[9];			/* as the names of its files begin */
 	unsigned tables_made;
-	bool was_dropped, was_rolled_back, was_expired_by_others;
+	bool was_dropped, was_rolled_back, was_replaced;
 	bool awaits_commit;		/* of the channel, after a rollback */
 	bool has_progress;
-	json_t *committed_files;	/* all data files that a snapshot has ever had, as keys */
+	bool has_two_names;		/* the processes are channels of different names */
+	bool had_wrong_clock;
+	bool refuses_tags;		/* while the faults last */
+	int64_t kept_n, kept_ms;	/* the table's policy for snapshots; 0: it has none */
+	int64_t cure_ms;		/* from then on, some of the poison can be converted; 0: never */
+	json_t *committed_files;	/* all files that a snapshot has ever had, as keys */
+	json_t *replaced_files;		/* an index: those of the parent of each rewrite */
+	struct cleanup cleanup;
 };
 
 extern struct world world;
@@ -181,6 +197,12 @@ static inline bool one_in(uint32_t n)
 static inline bool is_calm(void)
 {
 	return world.now_ms >= world.calm_ms;
+}
+
+/* Whether the decoder takes this record's poison by now, as after a change of the registry or the table. */
+static inline bool is_curable(uint64_t id)
+{
+	return world.cure_ms > 0 && world.now_ms >= world.cure_ms && id % 2 == 1;
 }
 
 #define process_of(pointer, member) ((struct process *)((char *)(pointer)-offsetof(struct process, member)))
@@ -222,10 +244,22 @@ void bucket_release(void);
 /* catalog.c */
 extern const struct catalog_calls catalog_calls;
 int catalog_apply(const json_t *request);
-void engine_compact(void);
-void engine_expire(void);
-void engine_roll_back(void);
+void catalog_add_snapshot(json_t *snapshot);
+void catalog_set_current(int64_t id);
+void catalog_add_schema(const json_t *update);
+/* The summary of a channel's progress; null: no channel has made the snapshot. */
+struct str catalog_find_progress(const json_t *snapshot);
+
+/* engine.c */
+void engine_commit(enum engine_commit kind);
+void engine_roll_back(uint32_t steps);
 void engine_add_column(void);
+void engine_upgrade_format(void);
+void engine_expire(void);
+void engine_expire_abandoned(void);
+void engine_clean_up_if_due(void);
+void engine_forget_cleanup(void);
+void engine_remove_orphans(void);
 
 /* values.c */
 extern const struct decoder_calls decoder_calls;

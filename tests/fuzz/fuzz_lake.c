@@ -46,7 +46,8 @@ static bool check_list(struct bytes content)
 
 	buf_init(&out, INT32_MAX);
 	if (is_valid) {
-		manifest_list_write(list.v, list.n, &(struct snapshot_identity){ 1, 1, -1 }, &out);
+		manifest_list_write(list.v, list.n, &(struct snapshot_identity){ 1, 1, -1, list.n % 2, 7 }, "note",
+				    &out);
 		must(manifest_list_read(bytes_of_buf(&out), &again, why) && again.n == list.n);
 	}
 	manifest_list_release(&list);
@@ -72,7 +73,7 @@ static bool check_manifest(struct bytes content)
 	int32_t files = 0;
 
 	buf_init(&out, INT32_MAX);
-	if (manifest_merge(&(struct manifest_layout){ spec, spec }, &entry, &content, 1, &out, &merged, why)) {
+	if (manifest_merge(&(struct manifest_layout){ spec, spec, true }, &entry, &content, 1, &out, &merged, why)) {
 		must(manifest_list_files(bytes_of_buf(&out), count_file, &files, why) && files == entry.added_files);
 		manifest_file_release(&merged);
 	}

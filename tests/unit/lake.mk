@@ -18,3 +18,4 @@ TESTS += tests/fuzz/fuzz_lake
 check_PROGRAMS += tests/system/channel/laketool
 tests_system_channel_laketool_SOURCES = tests/system/channel/laketool.c
 tests_system_channel_laketool_LDADD = $(LAKE_TEST_LIBS)
+EXTRA_DIST += tests/system/channel/released_table.json.gz

@@ -17,7 +17,6 @@
 #define CLIENT_ID "moldau-channel"
 #define RESPONSE_BYTES_MAX (256u << 20)
 #define RECEIVE_BYTES_MAX (UINT64_C(4) * RESPONSE_BYTES_MAX)
-#define CALL_TIMEOUT_MS 5000
 #define LIST_TIMEOUT_MS 20000		/* a search by time may download a tiered segment */
 #define NET_PATIENCE_MS 60000
 #define TLS_RELOAD_US (UINT64_C(10) * 1000000)
@@ -27,18 +26,6 @@
 #define METADATA_VERSION 12
 #define LIST_OFFSETS_VERSION 6
 #define EPOCH_END_VERSION 4
-#define OFFSET_COMMIT_VERSION 8
-#define OFFSET_FETCH_VERSION 7
-
-struct call {
-	struct kafka_source *source;
-	struct kafka_route route;
-	struct kafka_storage storage;
-	bool is_done;
-	int err;			/* if there is no response */
-	char why[CHANNEL_WHY_BYTES];
-	const void *response;
-};
 
 /* ---- failures ---- */
 
@@ -100,20 +87,20 @@ static void on_done(void *ctx, const struct kafka_result *result)
 	kafka_source_stop_loop(call->source);
 }
 
-static void start_call(struct kafka_source *source, struct call *call, struct kafka_route route,
-		       struct kafka_request request)
+void kafka_source_start_call(struct kafka_source *source, struct call *call, struct kafka_route route,
+			     struct kafka_request request)
 {
 	*call = (struct call){ .source = source, .route = route };
 	arena_init(&call->storage.arena, 16 << 10, 1u << 30);
 	request.storage = &call->storage;
 	kafka_source_run_loop(source, 0);	/* notices the connections that brokers have closed meanwhile */
 	kafka_cluster_call(source->cluster,
-			   &(struct kafka_call){ .route = &call->route, .request = request, .version_min = 1,
+			   &(struct kafka_call){ .route = &call->route, .request = request,
+						 .version_min = request.version > 0,
 						 .on_done = on_done, .ctx = call });
 }
 
-/* OK: the call has a response. */
-static int wait_for_call(struct call *call, char *why)
+int kafka_source_wait(struct call *call, char *why)
 {
 	while (!call->is_done)
 		kafka_source_run_loop(call->source, WAIT_US);
@@ -123,7 +110,7 @@ static int wait_for_call(struct call *call, char *why)
 	return call->err;
 }
 
-static void release_call(struct call *call)
+void kafka_source_end_call(struct call *call)
 {
 	struct net *net = call->source->net;
 
@@ -169,13 +156,14 @@ static int describe_topic(struct source *port, struct topic_description *ret, ch
 	request.topics = &topic;
 	request.topics_n = 1;
 	request.allow_auto_topic_creation = false;
-	start_call(source, &call, (struct kafka_route){ KAFKA_ROUTE_ANY, .node = KAFKA_NO_NODE },
-		   (struct kafka_request){ KAFKA_METADATA, METADATA_VERSION, &request, .timeout_ms = CALL_TIMEOUT_MS });
-	int err = wait_for_call(&call, why);
+	kafka_source_start_call(source, &call, (struct kafka_route){ KAFKA_ROUTE_ANY, .node = KAFKA_NO_NODE },
+				(struct kafka_request){ KAFKA_METADATA, METADATA_VERSION, &request,
+							.timeout_ms = CALL_TIMEOUT_MS });
+	int err = kafka_source_wait(&call, why);
 
 	if (err == OK)
 		err = take_leaders(source, call.response, why);
-	release_call(&call);
+	kafka_source_end_call(&call);
 	*ret = (struct topic_description){ source->topic_id, (int32_t)source->leaders_n };
 	return err;
 }
@@ -208,16 +196,18 @@ static void start_listing(struct kafka_source *source, struct listing *listing, 
 	listing->request.isolation_level = READ_COMMITTED;
 	listing->request.topics = &listing->topic;
 	listing->request.topics_n = 1;
-	start_call(source, &listing->call, (struct kafka_route){ KAFKA_ROUTE_BROKER, .node = listing->node },
-		   (struct kafka_request){ KAFKA_LIST_OFFSETS, LIST_OFFSETS_VERSION, &listing->request,
-					   .timeout_ms = time_ms >= 0 ? LIST_TIMEOUT_MS : CALL_TIMEOUT_MS });
+	const struct kafka_request request = { KAFKA_LIST_OFFSETS, LIST_OFFSETS_VERSION, &listing->request,
+					       .timeout_ms = time_ms >= 0 ? LIST_TIMEOUT_MS : CALL_TIMEOUT_MS };
+
+	kafka_source_start_call(source, &listing->call,
+				(struct kafka_route){ KAFKA_ROUTE_BROKER, .node = listing->node }, request);
 }
 
 /* by_partition has the query of each of the topic's partitions, or NULL. */
 static int finish_listing(struct listing *listing, struct offset_query **by_partition, int64_t time_ms, char *why)
 {
 	const struct kafka_source *source = listing->call.source;
-	int err = wait_for_call(&listing->call, why);
+	int err = kafka_source_wait(&listing->call, why);
 	const struct list_offsets_response *response = listing->call.response;
 
 	for (int32_t i = 0; response && response->topics_n == 1 && i < response->topics[0].partitions_n; i++) {
@@ -233,7 +223,7 @@ static int finish_listing(struct listing *listing, struct offset_query **by_part
 			*by_partition[index] = (struct offset_query){ p->partition_index, max(p->offset, -1),
 								      source->leaders[index].epoch, false };
 	}
-	release_call(&listing->call);
+	kafka_source_end_call(&listing->call);
 	mem_free(listing->topic.partitions);
 	return err;
 }
@@ -287,10 +277,10 @@ static int find_epoch_end(struct source *port, int32_t partition, int32_t epoch,
 	struct offset_for_leader_epoch_request request = { .replica_id = -1, .topics = &topic, .topics_n = 1 };
 	struct call call;
 
-	start_call(source, &call, (struct kafka_route){ KAFKA_ROUTE_BROKER, .node = leader.node },
-		   (struct kafka_request){ KAFKA_OFFSET_FOR_LEADER_EPOCH, EPOCH_END_VERSION, &request,
-					   .timeout_ms = CALL_TIMEOUT_MS });
-	int err = wait_for_call(&call, why);
+	kafka_source_start_call(source, &call, (struct kafka_route){ KAFKA_ROUTE_BROKER, .node = leader.node },
+				(struct kafka_request){ KAFKA_OFFSET_FOR_LEADER_EPOCH, EPOCH_END_VERSION, &request,
+							.timeout_ms = CALL_TIMEOUT_MS });
+	int err = kafka_source_wait(&call, why);
 	const struct offset_for_leader_epoch_response *response = call.response;
 
 	if (err == OK && (response->topics_n != 1 || response->topics[0].partitions_n != 1))
@@ -299,100 +289,8 @@ static int find_epoch_end(struct source *port, int32_t partition, int32_t epoch,
 		err = kafka_source_explain_code(response->topics[0].partitions[0].error_code, why);
 	if (err == OK)
 		*ret = max(response->topics[0].partitions[0].end_offset, SOURCE_NO_OFFSET);
-	release_call(&call);
+	kafka_source_end_call(&call);
 	return err;
-}
-
-/* ---- the group ---- */
-
-static int call_coordinator(struct kafka_source *source, struct call *call, struct kafka_request request, char *why)
-{
-	start_call(source, call, source->coordinator, request);
-	int err = wait_for_call(call, why);
-
-	source->coordinator = call->route;
-	return err;
-}
-
-static int end_group_call(struct kafka_source *source, struct call *call, int err)
-{
-	/* The coordinator may have moved. */
-	if (err != OK)
-		source->coordinator.node = KAFKA_NO_NODE;
-	release_call(call);
-	return err;
-}
-
-static int take_note(const struct offset_fetch_response *response, char *ret, char *why)
-{
-	if (response->error_code != KAFKA_NONE)
-		return kafka_source_explain_code(response->error_code, why);
-	if (response->topics_n != 1 || response->topics[0].partitions_n != 1)
-		return OK;
-	const struct offset_fetch_response_offset_fetch_response_partition *p = response->topics[0].partitions;
-
-	if (p->error_code != KAFKA_NONE)
-		return kafka_source_explain_code(p->error_code, why);
-	if (p->metadata.len > 0)
-		(void)snprintf(ret, SOURCE_NOTE_BYTES, "%.*s", (int)p->metadata.len, p->metadata.p);
-	return OK;
-}
-
-static int read_note(struct source *port, char *ret, char *why)
-{
-	struct kafka_source *source = (struct kafka_source *)port;
-	int32_t partition = 0;
-	struct offset_fetch_request_offset_fetch_request_topic topic = { str_of(source->topic), &partition, 1 };
-	struct offset_fetch_request request;
-	struct call call;
-
-	wire_init(&wire_offset_fetch_request, &request);
-	request.group_id = str_of(source->group);
-	request.topics = &topic;
-	request.topics_n = 1;
-	ret[0] = 0;
-	int err = call_coordinator(source, &call,
-				   (struct kafka_request){ KAFKA_OFFSET_FETCH, OFFSET_FETCH_VERSION, &request,
-							   .timeout_ms = CALL_TIMEOUT_MS },
-				   why);
-
-	if (err == OK)
-		err = take_note(call.response, ret, why);
-	return end_group_call(source, &call, err);
-}
-
-static int commit_offsets(struct source *port, const int64_t *offsets, size_t n, const char *note, char *why)
-{
-	struct kafka_source *source = (struct kafka_source *)port;
-	struct offset_commit_request_offset_commit_request_topic topic = {
-		.name = str_of(source->topic),
-		.partitions = mem_alloc(n * sizeof *topic.partitions),
-		.partitions_n = (int32_t)n,
-	};
-	struct offset_commit_request request;
-	struct call call;
-
-	for (int32_t i = 0; i < topic.partitions_n; i++) {
-		wire_init(&wire_offset_commit_request_offset_commit_request_partition, &topic.partitions[i]);
-		topic.partitions[i].partition_index = i;
-		topic.partitions[i].committed_offset = offsets[i];
-		topic.partitions[i].committed_metadata = str_of(i == 0 ? note : "");
-	}
-	wire_init(&wire_offset_commit_request, &request);
-	request.group_id = str_of(source->group);
-	request.topics = &topic;
-	request.topics_n = 1;
-	int err = call_coordinator(source, &call,
-				   (struct kafka_request){ KAFKA_OFFSET_COMMIT, OFFSET_COMMIT_VERSION, &request,
-							   .timeout_ms = CALL_TIMEOUT_MS },
-				   why);
-	const struct offset_commit_response *response = call.response;
-
-	for (int32_t i = 0; response && response->topics_n == 1 && i < response->topics[0].partitions_n; i++)
-		if (response->topics[0].partitions[i].error_code != KAFKA_NONE)
-			err = kafka_source_explain_code(response->topics[0].partitions[i].error_code, why);
-	mem_free(topic.partitions);
-	return end_group_call(source, &call, err);
 }
 
 /* ---- opening ---- */
@@ -434,8 +332,9 @@ struct source *kafka_source_new(struct client_config *config, const char *topic,
 		.list_offsets = list_offsets,
 		.poll = kafka_source_poll,
 		.find_epoch_end = find_epoch_end,
-		.read_note = read_note,
-		.commit_offsets = commit_offsets,
+		.read_note = kafka_source_read_note,
+		.commit_offsets = kafka_source_commit_offsets,
+		.read_group = kafka_source_read_group,
 	};
 	static const struct kafka_client_security security = { get_tls, get_credential, NULL };
 	struct kafka_source *source = mem_alloc(sizeof *source);

@@ -1,10 +1,12 @@
-/* kafka_source_in.h - what kafka_source.c and kafka_fetch.c share. The event loop runs only while a call waits. */
+/* kafka_source_in.h - what the files of the source share. The event loop runs only while a call waits. */
 #ifndef TOOLS_CHANNEL_KAFKA_SOURCE_IN_H
 #define TOOLS_CHANNEL_KAFKA_SOURCE_IN_H
 
 #include "client/kafka_cluster.h"
 #include "os/loop_os.h"
 #include "tools/channel/kafka_source.h"
+
+#define CALL_TIMEOUT_MS 5000
 
 struct leader {
 	int32_t node;			/* KAFKA_NO_NODE: the partition has none */
@@ -32,6 +34,22 @@ struct kafka_source {
 	size_t results_n, results_capacity;
 };
 
+struct call {
+	struct kafka_source *source;
+	struct kafka_route route;
+	struct kafka_storage storage;
+	bool is_done;
+	int err;			/* if there is no response */
+	char why[CHANNEL_WHY_BYTES];
+	const void *response;
+};
+
+void kafka_source_start_call(struct kafka_source *source, struct call *call, struct kafka_route route,
+			     struct kafka_request request);
+/* OK: the call has a response. */
+int kafka_source_wait(struct call *call, char *why);
+void kafka_source_end_call(struct call *call);
+
 /* Runs the loop until a callback ends it, or for at most so long. */
 void kafka_source_run_loop(struct kafka_source *source, uint64_t us);
 void kafka_source_stop_loop(struct kafka_source *source);
@@ -42,5 +60,8 @@ int kafka_source_explain_code(int16_t code, char *why);
 
 size_t kafka_source_poll(struct source *source, const int64_t *offsets, size_t n, uint32_t wait_ms,
 			 const struct fetched **ret);
+int kafka_source_read_note(struct source *source, char *ret, char *why);
+int kafka_source_commit_offsets(struct source *source, const int64_t *offsets, size_t n, const char *note, char *why);
+int kafka_source_read_group(struct source *source, int64_t *ret_offsets, size_t n, bool *ret_has_members, char *why);
 
 #endif

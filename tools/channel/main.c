@@ -22,6 +22,8 @@
 #define ROLE "channel"
 #define STOP_SECONDS 9			/* for the last commit; what is not committed is read again */
 #define GROUP_PREFIX "moldau-channel-"
+#define START_LOGIN "start.sasl."
+#define CONTROL_LOGIN "start.control.sasl."
 
 static const char usage[] = "usage: moldau-channel [--check] [--pid-file FILE] [--log-output OUTPUT] FILE\n"
 			    "Copies a topic to S3 or to an Iceberg table. \"man moldau-channel\" has the settings.\n";
@@ -177,7 +179,17 @@ static struct options read_options(int argc, char **argv)
 
 static bool is_own_setting(const char *name)
 {
-	static const char *const names[] = { "group.id", "status.listener", "status.file", "log.output", "log.level" };
+	static const char *const names[] = {
+		"group.id",
+		"status.listener",
+		"status.file",
+		"log.output",
+		"log.level",
+		START_LOGIN "username",
+		START_LOGIN "password",
+		CONTROL_LOGIN "username",
+		CONTROL_LOGIN "password",
+	};
 
 	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
 		if (strcmp(name, names[i]) == 0)
@@ -185,8 +197,23 @@ static bool is_own_setting(const char *name)
 	return channel_knows_setting(name) || remote_knows_setting(name) || decoder_knows_setting(name);
 }
 
+/* A managed channel's login is for one topic and one group, so it has others for the group at which it starts. */
+static void replace_login(const struct properties *properties, const char *prefix, const char *part,
+			  struct client_config *config)
+{
+	char given[64], replaced[64];
+
+	(void)snprintf(given, sizeof given, "%s%s", prefix, part);
+	(void)snprintf(replaced, sizeof replaced, "sasl.%s", part);
+	const char *value = channel_get_setting(properties, given, NULL);
+
+	if (value)
+		properties_set(&config->properties, replaced, strlen(replaced), value);
+}
+
 /* A misspelt setting, such as that of the schema, would otherwise fill a table with the wrong columns. */
-static void read_client_settings(const char *file, const struct properties *properties, struct client_config *ret)
+static void read_client_settings(const char *file, const struct properties *properties, const char *login,
+				 struct client_config *ret)
 {
 	char why[CHANNEL_WHY_BYTES];
 	struct str invalid;
@@ -204,9 +231,24 @@ static void read_client_settings(const char *file, const struct properties *prop
 		}
 		properties_set(&ret->properties, property->name, strlen(property->name), property->value);
 	}
+	if (login) {
+		replace_login(properties, login, "username", ret);
+		replace_login(properties, login, "password", ret);
+	}
 	client_config_apply(ret);
 	if (!ret->bootstrap || !kafka_bootstrap_check(str_of(ret->bootstrap), &invalid))
 		refuse(file, "bootstrap.servers: it must be HOST:PORT, or several of those with commas");
+}
+
+static void open_start_ports(const char *file, const struct properties *properties,
+			     const struct channel_settings *settings, struct channel_ports *ports)
+{
+	static struct client_config group_client, control_client;
+
+	read_client_settings(file, properties, START_LOGIN, &group_client);
+	read_client_settings(file, properties, CONTROL_LOGIN, &control_client);
+	ports->start_group = kafka_source_new(&group_client, settings->topic, settings->start_group);
+	ports->control_topic = kafka_source_new(&control_client, settings->control_topic, settings->start_group);
 }
 
 static void open_ports(const char *file, const struct properties *properties, const struct channel_settings *settings,
@@ -216,15 +258,22 @@ static void open_ports(const char *file, const struct properties *properties, co
 	static char group[sizeof GROUP_PREFIX + CHANNEL_NAME_MAX];
 	char why[CHANNEL_WHY_BYTES];
 
-	read_client_settings(file, properties, &client);
+	read_client_settings(file, properties, NULL, &client);
 	(void)snprintf(group, sizeof group, GROUP_PREFIX "%s", settings->name);
 	ports->source = kafka_source_new(&client, settings->topic, channel_get_setting(properties, "group.id", group));
+	if (settings->start == START_AT_GROUP)
+		open_start_ports(file, properties, settings, ports);
 	ports->buckets = buckets_open(properties, why);
 	if (!ports->buckets)
 		refuse(file, why);
 	if (settings->is_iceberg && !(ports->catalog = catalog_open(properties, ports->buckets, why)))
 		refuse(file, why);
 	if (settings->converter == CONVERTER_SCHEMA && !(ports->decoder = decoder_open(properties, why)))
+		refuse(file, why);
+	if (settings->key_converter == KEYS_AS_BYTES)
+		return;
+	ports->key_decoder = decoder_open_keys(properties, settings->key_converter == KEYS_IF_REGISTERED, why);
+	if (!ports->key_decoder)
 		refuse(file, why);
 }
 
@@ -281,6 +330,7 @@ int main(int argc, char **argv)
 	log_os(ROLE, LOG_OS_INFO, "the channel starts", settings.name, NULL);
 	channel_run(&settings, &ports);
 	decoder_free(ports.decoder);
+	decoder_free(ports.key_decoder);
 	log_os(ROLE, LOG_OS_INFO, "the channel has stopped", settings.name, NULL);
 	end_process();
 }

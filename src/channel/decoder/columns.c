@@ -8,87 +8,15 @@
 #include "lake/row.h"
 #include "schema/protocol.h"
 
-#define FIXED_BYTES_MAX (1 << 30)
+#define SECOND_MARK "__"		/* between the name of a column and the type of its second */
 
 struct evolution {
 	struct table_columns *table;
 	bool with_all;
+	const json_t *misfit;		/* may be NULL */
+	bool keeps_raw_times;		/* in the columns that are added now */
 	char *why;
 };
-
-/* ---- types ---- */
-
-static int take_number(struct str *text)
-{
-	int64_t number = -1;
-
-	while (str_skip_prefix(text, " "))
-		continue;
-	for (; text->len > 0 && text->p[0] >= '0' && text->p[0] <= '9'; text->p++, text->len--) {
-		number = (number < 0 ? 0 : number * 10) + (text->p[0] - '0');
-		if (number > FIXED_BYTES_MAX)
-			return -1;
-	}
-	while (str_skip_prefix(text, " "))
-		continue;
-	return (int)number;
-}
-
-static struct column_type parse_parameters(const char *name)
-{
-	struct str text = str_of(name);
-
-	if (str_skip_prefix(&text, "fixed[")) {
-		int bytes = take_number(&text);
-
-		if (bytes > 0 && str_is(text, "]"))
-			return (struct column_type){ COLUMN_FIXED, (uint32_t)bytes, .name = name };
-	} else if (str_skip_prefix(&text, "decimal(")) {
-		int precision = take_number(&text), scale = str_skip_prefix(&text, ",") ? take_number(&text) : -1;
-
-		if (scale >= 0 && scale <= precision && precision <= COLUMN_PRECISION_MAX && str_is(text, ")"))
-			return (struct column_type){ COLUMN_DECIMAL, 16, precision, scale, name };
-	}
-	return (struct column_type){ .name = name };
-}
-
-struct column_type columns_parse_type(const json_t *type)
-{
-	static const struct column_type known[] = {
-		{ COLUMN_BOOLEAN, 1, .name = "boolean" },
-		{ COLUMN_INT, 4, .name = "int" },
-		{ COLUMN_LONG, 8, .name = "long" },
-		{ COLUMN_FLOAT, 4, .name = "float" },
-		{ COLUMN_DOUBLE, 8, .name = "double" },
-		{ COLUMN_DATE, 4, .name = "date" },
-		{ COLUMN_TIME, 8, .name = "time" },
-		{ COLUMN_TIMESTAMP, 8, .name = "timestamp" },
-		{ COLUMN_TIMESTAMPTZ, 8, .name = "timestamptz" },
-		{ COLUMN_UUID, 16, .name = "uuid" },
-		{ COLUMN_STRING, 0, .name = "string" },
-		{ COLUMN_BINARY, 0, .name = "binary" },
-		{ COLUMN_STRUCT, 0, .name = "struct" },
-		{ COLUMN_LIST, 0, .name = "list" },
-		{ COLUMN_MAP, 0, .name = "map" },
-	};
-	const char *name = json_string_value(json_is_object(type) ? json_object_get(type, "type") : type);
-
-	for (size_t i = 0; name && i < sizeof known / sizeof known[0]; i++)
-		if (strcmp(known[i].name, name) == 0 && json_is_object(type) == (known[i].kind >= COLUMN_STRUCT))
-			return known[i];
-	return parse_parameters(name && !json_is_object(type) ? name : "unknown");
-}
-
-static bool is_wider(struct column_type type, struct column_type old)
-{
-	if (old.kind == COLUMN_INT)
-		return type.kind == COLUMN_LONG;
-	if (old.kind == COLUMN_FLOAT)
-		return type.kind == COLUMN_DOUBLE;
-	if (old.kind != COLUMN_DECIMAL || type.kind != COLUMN_DECIMAL)
-		return false;
-	return type.scale == old.scale && type.precision > old.precision;
-}
 
 /* ---- names ---- */
 
@@ -137,6 +65,50 @@ int columns_find(const json_t *columns, const char *name)
 	return index;
 }
 
+/* Such as list_decimal_12_4. A time that its column does not hold stays the number or the string that it was. */
+static void put_type_name(const json_t *type, bool keeps_raw_times, struct buf *out)
+{
+	for (int depth = 0; type && depth <= ROW_DEPTH_MAX; depth++) {
+		struct column_type parsed = columns_parse_type(type);
+		const char *key = columns_parse_type(json_object_get(type, "key")).name;
+
+		if (depth > 0)
+			buf_u8(out, '_');
+		for (const char *at = (keeps_raw_times ? parsed : columns_choose_type(parsed)).name; *at; at++)
+			if (!strchr(" )]", *at))
+				buf_u8(out, (uint8_t)(strchr("(,[", *at) ? '_' : *at));
+		if (parsed.kind == COLUMN_MAP) {
+			buf_u8(out, '_');
+			buf_put(out, key, strcspn(key, "(["));
+		}
+		type = json_object_get(type, parsed.kind == COLUMN_MAP ? "value" : "element");
+	}
+}
+
+/* A new string. */
+static json_t *name_second_column(const json_t *column, const json_t *type, enum column_fit fit)
+{
+	struct buf text;
+
+	buf_init(&text, SIZE_MAX / 4);
+	buf_put_str(&text, str_of(columns_get_name(column)));
+	buf_put_str(&text, STR(SECOND_MARK));
+	put_type_name(type, fit != FITS_NEVER, &text);
+	json_t *name = json_stringn_nocheck((const char *)text.p, text.len);
+
+	buf_release(&text);
+	return name;
+}
+
+int columns_find_second(const json_t *columns, const json_t *column, const json_t *type, enum column_fit fit)
+{
+	json_t *name = name_second_column(column, type, fit);
+	int index = columns_find(columns, json_string_value(name));
+
+	json_decref(name);
+	return index;
+}
+
 /* SQL engines ignore case. Iceberg joins nested names with dots, and refuses a table where that is ambiguous. */
 static bool do_names_collide(const char *a, const char *b)
 {
@@ -158,7 +130,7 @@ static bool may_name_partition(const json_t *fields, const char *name)
 
 		if (!str_skip_prefix(&rest, columns_get_name(field)))
 			continue;
-		enum column_kind kind = columns_parse_type(json_object_get(field, "type")).kind;
+		enum column_kind kind = columns_choose_type(columns_parse_type(json_object_get(field, "type"))).kind;
 		bool is_timestamp = kind == COLUMN_TIMESTAMP || kind == COLUMN_TIMESTAMPTZ;
 
 		if (is_timestamp && (str_is(rest, "_day") || str_is(rest, "_hour")))
@@ -169,9 +141,35 @@ static bool may_name_partition(const json_t *fields, const char *name)
 
 static bool is_taken(const json_t *columns, const char *name, bool is_top)
 {
-	static const char *const own[] = { "kafka_partition", "kafka_offset", "kafka_timestamp", "kafka_key",
-					   "kafka_headers", "kafka_value", "kafka_tombstone",
-					   "kafka_timestamp_day", "kafka_timestamp_hour" };
+	static const char *const own[] = {
+		"kafka_partition",
+		"kafka_offset",
+		"kafka_timestamp",
+		"kafka_key",
+		"kafka_headers",
+		"kafka_value",
+		"kafka_tombstone",
+		"kafka_timestamp_day",
+		"kafka_timestamp_hour",
+		"kafka_value_type",
+		"kafka_key_fields",
+		/* Spark and Trino refuse to read, or to delete from, a table that has one of their metadata columns. */
+		"_file",
+		"_pos",
+		"_deleted",
+		"_spec_id",
+		"_partition",
+		"_change_type",
+		"_change_ordinal",
+		"_commit_snapshot_id",
+		"_row_id",
+		"_last_updated_sequence_number",
+		"$path",
+		"$partition",
+		"$file_modified_time",
+		"$row_id",
+		"$last_updated_sequence_number",
+	};
 
 	for (size_t i = 0; is_top && i < sizeof own / sizeof own[0]; i++)
 		if (do_names_collide(own[i], name))
@@ -209,26 +207,71 @@ static int refuse(struct evolution *e, const char *reason, const char *name)
 	return E_BAD;
 }
 
+/* Finds the column of this name, or adds it without a type. */
+static int ensure_column(struct evolution *e, json_t *columns, const json_t *fields, const char *name, int depth,
+			 json_t **ret)
+{
+	int index = columns_find(columns, name);
+
+	if (index >= 0) {
+		*ret = json_array_get(columns, (size_t)index);
+		return OK;
+	}
+	json_t *chosen = choose_name(columns, fields, name, depth == 0);
+
+	if (!chosen)
+		return refuse(e, "other columns have both names that this field could get: ", name);
+	*ret = json_pack("{s:i, s:o, s:b}", "id", ++e->table->last_id, "name", chosen, "required", false);
+	json_array_append_new(columns, *ret);
+	return OK;
+}
+
+static int evolve_second_column(struct evolution *e, json_t *columns, const json_t *fields, const json_t *first,
+				const json_t *type, int depth)
+{
+	enum column_fit fit = columns_judge_fit(type, json_object_get(first, "type"));
+	json_t *name = name_second_column(first, type, fit), *second;
+	bool kept_raw_times = e->keeps_raw_times;
+	int error = ensure_column(e, columns, fields, json_string_value(name), depth, &second);
+
+	json_decref(name);
+	e->keeps_raw_times = fit != FITS_NEVER;
+	if (error == OK)
+		error = evolve_type(e, second, "type", type, depth + 1);
+	e->keeps_raw_times = kept_raw_times;
+	return error;
+}
+
+static int evolve_field(struct evolution *e, json_t *columns, const json_t *fields, const json_t *field, int depth)
+{
+	const json_t *type = json_object_get(field, "type");
+	json_t *column;
+	int error = ensure_column(e, columns, fields, columns_get_name(field), depth, &column);
+
+	if (error != OK)
+		return error;
+	const json_t *own = json_object_get(column, "type");
+
+	if (own && columns_judge_fit(type, own) == FITS_NEVER)
+		return evolve_second_column(e, columns, fields, column, type, depth);
+	error = evolve_type(e, column, "type", type, depth + 1);
+	if (error != OK || columns_judge_fit(type, json_object_get(column, "type")) == FITS_ALWAYS)
+		return error;
+	/* A second column that exists grows with the first. */
+	if (field == e->misfit || columns_find_second(columns, column, type, FITS_SOMETIMES) >= 0)
+		return evolve_second_column(e, columns, fields, column, type, depth);
+	return OK;
+}
+
 static int evolve_fields(struct evolution *e, json_t *columns, const json_t *fields, int depth)
 {
 	for (size_t i = 0; i < json_array_size(fields); i++) {
 		const json_t *field = json_array_get(fields, i);
-		const char *name = columns_get_name(field);
-		int index = columns_find(columns, name);
+		bool is_needed = e->with_all || !json_is_true(json_object_get(field, SCHEMA_ON_DEMAND));
 
-		if (index < 0 && !e->with_all && json_is_true(json_object_get(field, SCHEMA_ON_DEMAND)))
+		if (!is_needed && columns_find(columns, columns_get_name(field)) < 0)
 			continue;
-		if (index < 0) {
-			json_t *chosen = choose_name(columns, fields, name, depth == 0);
-
-			if (!chosen)
-				return refuse(e, "other columns have both names that this field could get: ", name);
-			index = (int)json_array_size(columns);
-			json_array_append_new(columns, json_pack("{s:i, s:o, s:b}", "id", ++e->table->last_id,
-								 "name", chosen, "required", false));
-		}
-		int error = evolve_type(e, json_array_get(columns, (size_t)index), "type",
-					json_object_get(field, "type"), depth + 1);
+		int error = evolve_field(e, columns, fields, field, depth);
 
 		if (error != OK)
 			return error;
@@ -263,7 +306,10 @@ static int evolve_type(struct evolution *e, json_t *holder, const char *key, con
 
 	if (wanted.kind == COLUMN_UNKNOWN || depth > ROW_DEPTH_MAX)
 		return refuse(e, "a type is unknown or nested too deeply: ", wanted.name);
-	if (!json_object_get(holder, key) || is_wider(wanted, columns_parse_type(json_object_get(holder, key))))
+	if (!json_object_get(holder, key))
+		json_object_set_new(holder, key,
+				    make_type(e, e->keeps_raw_times ? wanted : columns_choose_type(wanted)));
+	else if (columns_is_wider(wanted, columns_parse_type(json_object_get(holder, key))))
 		json_object_set_new(holder, key, make_type(e, wanted));
 	json_t *own = json_object_get(holder, key);
 
@@ -306,13 +352,22 @@ static bool has_too_many(const json_t *columns, char *why)
 	return true;
 }
 
-int columns_evolve(struct table_columns *table, const json_t *fields, bool with_all, char *why)
+static int evolve_table(struct evolution *e, const json_t *fields)
 {
-	struct evolution e = { table, with_all, why };
-	int32_t last_id = table->last_id;
-	int error = evolve_fields(&e, table->fields, fields, 0);
+	int32_t last_id = e->table->last_id;
+	int error = evolve_fields(e, e->table->fields, fields, 0);
 
 	if (error != OK)
 		return error;
-	return table->last_id > last_id && has_too_many(table->fields, why) ? E_BAD : OK;
+	return e->table->last_id > last_id && has_too_many(e->table->fields, e->why) ? E_BAD : OK;
+}
+
+int columns_evolve(struct table_columns *table, const json_t *fields, bool with_all, char *why)
+{
+	return evolve_table(&(struct evolution){ table, .with_all = with_all, .why = why }, fields);
+}
+
+int columns_evolve_for_misfit(struct table_columns *table, const json_t *fields, const json_t *misfit, char *why)
+{
+	return evolve_table(&(struct evolution){ table, .misfit = misfit, .why = why }, fields);
 }

@@ -7,50 +7,27 @@
 #ifndef CHANNEL_DECODER_COLUMNS_H
 #define CHANNEL_DECODER_COLUMNS_H
 
-#include "channel/ports.h"
+#include "channel/decoder/types.h"
 
 #define COLUMNS_OWN_MAX 16		/* of ROW_COLUMNS_MAX, for the channel's own columns */
-#define COLUMN_PRECISION_MAX 38
 
-enum column_kind {
-	COLUMN_UNKNOWN,
-	COLUMN_BOOLEAN,
-	COLUMN_INT,
-	COLUMN_LONG,
-	COLUMN_FLOAT,
-	COLUMN_DOUBLE,
-	COLUMN_DATE,
-	COLUMN_TIME,
-	COLUMN_TIMESTAMP,
-	COLUMN_TIMESTAMPTZ,
-	COLUMN_UUID,
-	COLUMN_STRING,
-	COLUMN_BINARY,
-	COLUMN_DECIMAL,
-	COLUMN_FIXED,
-	COLUMN_STRUCT,
-	COLUMN_LIST,
-	COLUMN_MAP,
-};
-
-struct column_type {
-	enum column_kind kind;
-	uint32_t bytes;			/* in a row; 0: it varies */
-	int precision, scale;		/* of a decimal */
-	const char *name;		/* borrowed */
-};
-
-struct column_type columns_parse_type(const json_t *type);
 /* Of a field or a column; "" if it has none. */
 const char *columns_get_name(const json_t *field);
 /* The index of the column for the field of this name, or -1. */
 int columns_find(const json_t *columns, const char *name);
+/*
+ * The index of the column beside `column` that takes the values of this type which that one does not hold, or -1.
+ * `fit` says how the type fits `column`.
+ */
+int columns_find_second(const json_t *columns, const json_t *column, const json_t *type, enum column_fit fit);
 
 /*
- * Adds a column for each field that has none, and widens those that are too narrow. Where types differ otherwise, it
- * changes nothing; projection.h finds that. It only ever adds, so that schemas in any order lead to a fixed point.
- * Fields that are on demand count only `with_all`. OK; E_BAD: the table is then of no use.
+ * Adds a column for each field that has none, and widens those that are too narrow. A field whose column holds none of
+ * its values gets a second column. It only ever adds, so that schemas in any order lead to a fixed point. Fields that
+ * are on demand count only `with_all`. OK; E_BAD: the table is then of no use.
  */
 int columns_evolve(struct table_columns *table, const json_t *fields, bool with_all, char *why);
+/* The same, and `misfit`, one of the fields at any depth, gets a second column for the values that its first lacks. */
+int columns_evolve_for_misfit(struct table_columns *table, const json_t *fields, const json_t *misfit, char *why);
 
 #endif

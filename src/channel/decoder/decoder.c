@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 
+#include "auth/json.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/minmax.h"
@@ -26,6 +27,7 @@
 struct pending {			/* a value of the call */
 	struct known_schema *known;	/* NULL: it has none, which is its reason */
 	struct schema_id id;
+	bool is_named;			/* `known` is that id's schema, and not the file's or the subject's */
 	enum { AS_DECODED,
 	       AS_PROJECTED,
 	       AS_REASON } result;
@@ -98,13 +100,21 @@ static void set_columns(struct decoder *decoder, const struct table_columns *col
 	d->table_version++;
 }
 
-/* OK: the table needs no change; E_CONFLICT; E_BAD. A schema that would not fit even then must not change the table. */
-static int propose_columns(const struct call *call, const struct layout *layout, bool with_all)
+/*
+ * OK: the table needs no change; E_CONFLICT; E_BAD. A schema that would not fit even then must not change the table.
+ * `lack` is what projection_apply() has returned for a row, or else OK.
+ */
+static int propose_columns(const struct call *call, const struct layout *layout, int lack)
 {
 	const struct table_columns *table = &call->d->table;
 	struct table_columns wanted = { json_deep_copy(table->fields), table->last_id };
-	int error = columns_evolve(&wanted, layout->fields, with_all, call->why);
+	int error;
 
+	if (lack == E_RANGE)
+		error = columns_evolve_for_misfit(&wanted, layout->fields, projection_get_misfit(layout->projection),
+						  call->why);
+	else
+		error = columns_evolve(&wanted, layout->fields, lack == E_CONFLICT, call->why);
 	if (error == OK && !json_equal(wanted.fields, table->fields)) {
 		struct projection *trial = projection_new(layout->fields, wanted.fields, call->why);
 
@@ -128,7 +138,7 @@ static int fit_layout(const struct call *call, struct layout *layout)
 
 	if (!layout->fields || layout->table_version == d->table_version)
 		return OK;
-	int error = d->may_evolve ? propose_columns(call, layout, false) : OK;
+	int error = d->may_evolve ? propose_columns(call, layout, OK) : OK;
 
 	if (error == E_CONFLICT)
 		return error;
@@ -159,6 +169,7 @@ static void give_reason(const struct call *call, size_t index, struct str reason
 	char text[CHANNEL_WHY_BYTES];
 	int32_t len = utf8_copy_valid(reason, sizeof text, text);
 
+	call->values[index].is_unfit = false;
 	d->pending[index].result = AS_REASON;
 	d->pending[index].start = d->results.len;
 	buf_put(&d->results, text, (size_t)len);
@@ -187,6 +198,8 @@ static int project_row(const struct call *call, size_t index, const struct layou
 
 	pending->result = AS_DECODED;
 	call->values[index].row = row;
+	call->values[index].type = layout->type;
+	call->values[index].is_alternative = layout->is_alternative;
 	if (projection_is_identity(layout->projection))
 		return OK;
 	pending->result = AS_PROJECTED;
@@ -198,13 +211,14 @@ static int project_row(const struct call *call, size_t index, const struct layou
 		return OK;
 	d->results.len = pending->start;
 	d->results.bad = false;
-	if (error == E_CONFLICT && d->may_evolve && propose_columns(call, layout, true) == E_CONFLICT)
+	if (error != E_BAD && d->may_evolve && propose_columns(call, layout, error) == E_CONFLICT)
 		return E_CONFLICT;
 	give_reason(call, index, str_of(call->why));
+	call->values[index].is_unfit = error != E_BAD;
 	return OK;
 }
 
-/* Takes the result of SCHEMA_ROW_FRAMED or SCHEMA_ROW_ANY. OK, E_CONFLICT or E_AGAIN. */
+/* Takes the result of an operation that makes a row. OK, E_CONFLICT or E_AGAIN. */
 static int take_row(const struct call *call, size_t index, struct bytes result)
 {
 	struct schema_decoder *d = call->d;
@@ -220,6 +234,7 @@ static int take_row(const struct call *call, size_t index, struct bytes result)
 		return error;
 	if (!layout->projection) {
 		give_reason(call, index, str_of(layout->defect));
+		call->values[index].is_unfit = layout->fields != NULL;
 		return OK;
 	}
 	return project_row(call, index, layout,
@@ -252,15 +267,67 @@ static struct envelope open_envelope(const struct decoding *value)
 	return serde_open_envelope("", false, value->value, value->schema_header);
 }
 
+/* Avro has no names or tags in its data, so another version of the schema would put its values into other fields. */
+static bool needs_exact_schema(const struct schemas *schemas)
+{
+	return str_is(json_member_str(schemas->given.schema->definition, "type"), "AVRO");
+}
+
+/* Avro without a frame may begin like one, and a subject is also for such records. */
+static bool may_lack_frame(const struct schemas *schemas, const struct envelope *envelope)
+{
+	if (schemas->source != FROM_SUBJECT || envelope->header_rest.len >= 0 || envelope->id.number == 0)
+		return false;
+	return needs_exact_schema(schemas);
+}
+
+/* Whether the value is first decoded by the schema that it names. */
+static bool trusts_name(struct schema_decoder *d, const struct envelope *envelope)
+{
+	struct schemas *schemas = &d->schemas;
+
+	if (schemas->source == FROM_FILE || schema_id_is_zero(envelope->id))
+		return false;
+	if (schemas->needs_subject && json_array_size(d->table.fields) == 0)
+		return schemas_find_subject(schemas);
+	if (!may_lack_frame(schemas, envelope))
+		return true;
+	/* Earlier versions have lower ids. Most of what only looks like a frame thus costs no request. */
+	return envelope->id.number <= schemas->given.schema->id || schemas_find(schemas, envelope->id);
+}
+
+/* For a value that names no schema, or one that the registry lacks. */
+static void choose_given_schema(const struct call *call, size_t index, const struct envelope *envelope)
+{
+	struct schemas *schemas = &call->d->schemas;
+	struct pending *pending = &call->d->pending[index];
+	bool has_header = envelope->header_rest.len >= 0;
+
+	pending->is_named = false;
+	pending->known = &schemas->given;
+	if (schemas->source == FROM_RECORDS)
+		pending->known = NULL;
+	else if (schemas->source == FROM_SUBJECT && has_header && needs_exact_schema(schemas))
+		pending->known = NULL;
+}
+
 /* Notes the value's schema, or that it has none. Returns false if the registry must be asked. */
-static bool find_schema(const struct call *call, size_t index, struct schema_id id)
+static bool find_schema(const struct call *call, size_t index, const struct envelope *envelope)
 {
 	struct schemas *schemas = &call->d->schemas;
 	struct pending *pending = &call->d->pending[index];
 
-	pending->id = id;
-	pending->known = schemas->source == FROM_RECORDS ? schemas_find(schemas, id) : &schemas->given;
-	return pending->known || schema_id_is_zero(id) || denials_is_final(&schemas->denials, id, call->now_ms);
+	pending->id = envelope->id;
+	if (trusts_name(call->d, envelope)) {
+		pending->is_named = true;
+		pending->known = schemas_find(schemas, envelope->id);
+		if (pending->known)
+			return true;
+		if (!denials_is_final(&schemas->denials, envelope->id, call->now_ms))
+			return false;
+	}
+	choose_given_schema(call, index, envelope);
+	return true;
 }
 
 static void note_unknown_ids(const struct call *call)
@@ -278,26 +345,37 @@ static void note_unknown_ids(const struct call *call)
 	}
 }
 
-static int fetch_first_schema(const struct call *call)
+/* Asks the registry for the schema that the first value names. OK, E_AGAIN, or E_BAD: it has none for certain. */
+static int fetch_named_schema(const struct call *call)
 {
-	struct schemas *schemas = &call->d->schemas;
 	struct pending *first = &call->d->pending[0];
-
-	if (schemas->source != FROM_RECORDS && schemas_update_given(schemas, false, call->why) != OK)
-		return E_AGAIN;
-	if (find_schema(call, 0, open_envelope(&call->values[0]).id))
-		return OK;
-	int error = schemas_fetch(schemas, first->id, &first->known, call->why);
+	int error = schemas_fetch(&call->d->schemas, first->id, &first->known, call->why);
 
 	if (error == E_NOENT) {
 		note_unknown_ids(call);
 		explain_missing_schema(first->id, call->why);
 	}
-	return error == OK || error == E_BAD ? OK : E_AGAIN;
+	return error == OK || error == E_BAD ? error : E_AGAIN;
+}
+
+static int fetch_first_schema(const struct call *call)
+{
+	struct schemas *schemas = &call->d->schemas;
+	const struct envelope envelope = open_envelope(&call->values[0]);
+
+	if (schemas->source != FROM_RECORDS && schemas_update_given(schemas, false, call->why) != OK)
+		return E_AGAIN;
+	if (find_schema(call, 0, &envelope))
+		return OK;
+	int error = fetch_named_schema(call);
+
+	if (error == E_BAD)
+		choose_given_schema(call, 0, &envelope);
+	return error == E_AGAIN ? E_AGAIN : OK;
 }
 
 /* *ret_in is valid until the next call. */
-static enum schema_operation choose_operation(struct schema_decoder *d, const struct envelope *envelope,
+static enum schema_operation choose_operation(struct schema_decoder *d, size_t index, const struct envelope *envelope,
 					      struct bytes *ret_in)
 {
 	*ret_in = envelope->whole;
@@ -308,8 +386,9 @@ static enum schema_operation choose_operation(struct schema_decoder *d, const st
 		*ret_in = bytes_of_buf(&d->joined);
 		return SCHEMA_ROW_FRAMED;
 	}
-	if (d->schemas.source != FROM_RECORDS)
-		return SCHEMA_ROW_ANY;
+	/* If that is a frame, the data after it is of another schema. */
+	if (!d->pending[index].is_named)
+		return may_lack_frame(&d->schemas, envelope) ? SCHEMA_ROW : SCHEMA_ROW_ANY;
 	if (envelope->header_rest.len < 0)
 		*ret_in = (struct bytes){ ret_in->p + CONFLUENT_FRAME_BYTES, ret_in->len - CONFLUENT_FRAME_BYTES };
 	return SCHEMA_ROW_FRAMED;
@@ -324,11 +403,11 @@ static size_t fill_batch(const struct call *call)
 		const struct envelope envelope = open_envelope(&call->values[i]);
 		struct bytes in;
 
-		if (i > 0 && !find_schema(call, i, envelope.id))
+		if (i > 0 && !find_schema(call, i, &envelope))
 			return i;
 		if (!d->pending[i].known)
 			continue;
-		enum schema_operation operation = choose_operation(d, &envelope, &in);
+		enum schema_operation operation = choose_operation(d, i, &envelope, &in);
 
 		if (!converter_add_to_batch(&d->schemas.converter, d->pending[i].known->schema, operation, in))
 			return i;
@@ -373,7 +452,7 @@ static int decode_first_alone(const struct call *call)
 	struct bytes in;
 
 	buf_reset(&d->responses);
-	enum schema_operation operation = choose_operation(d, &envelope, &in);
+	enum schema_operation operation = choose_operation(d, 0, &envelope, &in);
 	int error = schemas_run(&d->schemas, d->pending[0].known, operation, in, &d->responses, call->why);
 
 	if (error == OK)
@@ -432,6 +511,50 @@ static int decode_again_if_outdated(const struct call *call, size_t *ret_n)
 	return schemas->given.schema->id == id ? OK : decode_some(call, ret_n);
 }
 
+/* The first value has failed with or without its frame, and is decoded the other way. */
+static int decode_first_otherwise(const struct call *call)
+{
+	struct schema_decoder *d = call->d;
+	struct pending *first = &d->pending[0];
+	bool was_named = first->is_named;
+	char reason[CHANNEL_WHY_BYTES];
+	int error = OK;
+
+	(void)snprintf(reason, sizeof reason, "%s", (const char *)d->results.p + first->start);
+	first->is_named = !was_named;
+	first->known = was_named ? &d->schemas.given : schemas_find(&d->schemas, first->id);
+	if (!first->known)
+		error = denials_is_final(&d->schemas.denials, first->id, call->now_ms) ? E_BAD
+										       : fetch_named_schema(call);
+	if (error == E_BAD) {
+		explain_missing_schema(first->id, reason);
+		give_reason(call, 0, str_of(reason));
+		return OK;
+	}
+	if (error == OK)
+		error = decode_first_alone(call);
+	/* That the schema which it names does not fit is what its producer needs to know. */
+	if (error == OK && was_named && first->result == AS_REASON && !call->values[0].is_unfit)
+		give_reason(call, 0, str_of(reason));
+	return error;
+}
+
+/* A value that may or may not have a frame has a reason only if it has failed both ways. It is then decoded alone. */
+static int decode_again_if_ambiguous(const struct call *call, size_t *ret_n)
+{
+	for (size_t i = 0; i < *ret_n; i++) {
+		if (call->d->pending[i].result != AS_REASON || call->values[i].is_unfit)
+			continue;
+		const struct envelope envelope = open_envelope(&call->values[i]);
+
+		if (!may_lack_frame(&call->d->schemas, &envelope))
+			continue;
+		*ret_n = max(i, (size_t)1);
+		return i == 0 ? decode_first_otherwise(call) : OK;
+	}
+	return OK;
+}
+
 static void shrink_buffer(struct buf *buffer)
 {
 	if (buffer->cap > BUFFER_BYTES_KEPT)
@@ -456,12 +579,14 @@ static int decode(struct decoder *decoder, struct decoding *values, size_t n, si
 		error = decode_some(&call, &done);
 	if (error == OK)
 		error = decode_again_if_outdated(&call, &done);
+	if (error == OK)
+		error = decode_again_if_ambiguous(&call, &done);
 	*ret_n = error == OK ? done : 0;
 	point_to_results(&call, *ret_n);
 	return error;
 }
 
-struct decoder *decoder_open(const struct properties *settings, char *why)
+static struct decoder *open_decoder(const struct properties *settings, bool is_key, bool needs_subject, char *why)
 {
 	static const struct decoder_calls calls = { first_columns, set_columns, decode };
 	struct schema_decoder *d = mem_alloc(sizeof *d);
@@ -470,10 +595,21 @@ struct decoder *decoder_open(const struct properties *settings, char *why)
 	buf_init(&d->joined, INT32_MAX);
 	buf_init(&d->responses, SCHEMA_PAYLOAD_BYTES_MAX);
 	buf_init(&d->results, RESULT_BYTES_MAX);
-	if (schemas_configure(&d->schemas, settings, why))
+	d->schemas.needs_subject = needs_subject;
+	if (schemas_configure(&d->schemas, settings, is_key, why))
 		return &d->port;
 	decoder_free(&d->port);
 	return NULL;
+}
+
+struct decoder *decoder_open(const struct properties *settings, char *why)
+{
+	return open_decoder(settings, false, false, why);
+}
+
+struct decoder *decoder_open_keys(const struct properties *settings, bool needs_subject, char *why)
+{
+	return open_decoder(settings, true, needs_subject, why);
 }
 
 void decoder_free(struct decoder *decoder)

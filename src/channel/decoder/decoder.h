@@ -14,6 +14,11 @@
  * starts a process. NULL: why (CHANNEL_WHY_BYTES) names the setting that is wrong.
  */
 struct decoder *decoder_open(const struct properties *settings, char *why);
+/*
+ * The same for keys, with key.schema.*. With needs_subject they are decoded only if the registry has the subject
+ * TOPIC-key, since a key of Kafka's LongSerializer begins as if it named a schema.
+ */
+struct decoder *decoder_open_keys(const struct properties *settings, bool needs_subject, char *why);
 /* decoder may be NULL. */
 void decoder_free(struct decoder *decoder);
 /* Whether it is one of those settings, other than `topic`. */

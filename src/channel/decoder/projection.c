@@ -11,12 +11,30 @@
 #include "base/utf8.h"
 #include "channel/decoder/columns.h"
 #include "lake/row.h"
+#include "schema/column_default.h"
 #include "schema/decimal.h"
+#include "schema/iso_time.h"
 #include "schema/primitive.h"
 #include "schema/protocol.h"
 
 #define COUNT_BYTES 4
 #define PATH_BYTES 200
+#define MICROS_DIGITS 6
+#define DAY_US INT64_C(86400000000)
+/* The years 1 to 9999. Readers fail on a whole table for one time outside them. */
+#define FIRST_DAY (-719162)
+#define LAST_DAY 2932896
+
+struct target {				/* a column of a struct */
+	int source;			/* the index of its part, or -1 */
+	const struct step *step;	/* by which it gets that; NULL: the part always goes to its second column */
+	struct buf absent;		/* its value if it has no source */
+};
+
+struct slot {				/* a part of a struct, in the row at hand */
+	struct bytes value;
+	const struct step *step;	/* by which that is written */
+};
 
 struct step {				/* a value of the schema */
 	struct column_type from, to;	/* `to` is COLUMN_UNKNOWN if it has no column; its name is not kept */
@@ -25,16 +43,25 @@ struct step {				/* a value of the schema */
 	bool may_demand;		/* it is on demand, and has no column */
 	struct step *parts;
 	size_t parts_n;
-	int *sources;			/* of a struct: for each column, the index of its part, or -1 */
+	struct step *second;		/* to the column for the values that `to` does not hold; may be NULL */
+	struct target *targets;		/* of a struct, as are the next two */
 	size_t columns_n;
-	struct bytes *values;		/* of a struct: where its parts are in the row at hand */
+	struct slot *slots;
 	const struct step *parent;
 	const char *name;		/* NULL: it is no field */
+	const json_t *field;
 };
 
 struct projection {
 	json_t *fields;
 	struct step root;
+	const json_t *misfit;
+};
+
+struct output {
+	struct buf *row;
+	char *why;
+	const json_t *misfit;
 };
 
 /* NOLINTBEGIN(misc-no-recursion): at most ROW_DEPTH_MAX deep */
@@ -58,37 +85,6 @@ static int refuse(const struct step *step, char *why, const char *reason)
 
 /* ---- planning ---- */
 
-static bool is_exact_number(enum column_kind kind)
-{
-	return kind == COLUMN_INT || kind == COLUMN_LONG || kind == COLUMN_DECIMAL;
-}
-
-static bool is_real(enum column_kind kind)
-{
-	return kind == COLUMN_FLOAT || kind == COLUMN_DOUBLE;
-}
-
-static bool has_same_form(struct column_type from, struct column_type to)
-{
-	if (from.kind == COLUMN_STRING && to.kind == COLUMN_BINARY)
-		return true;
-	return from.kind == to.kind && from.bytes == to.bytes && from.scale == to.scale &&
-	       from.precision <= to.precision;
-}
-
-static bool may_convert(struct column_type from, struct column_type to)
-{
-	if (is_exact_number(from.kind) && is_exact_number(to.kind))
-		return true;
-	if (is_real(to.kind))
-		return is_real(from.kind) || from.kind == COLUMN_INT || from.kind == COLUMN_LONG;
-	if (to.kind == COLUMN_STRING)
-		return from.kind == COLUMN_BINARY || from.kind == COLUMN_UUID;
-	if (to.kind == COLUMN_BINARY)
-		return from.kind == COLUMN_FIXED;
-	return to.kind == COLUMN_UUID && from.kind == COLUMN_STRING;
-}
-
 static int plan_value(struct step *step, const json_t *type, const json_t *own, int depth, char *why);
 
 static void add_parts(struct step *step, size_t n)
@@ -99,15 +95,21 @@ static void add_parts(struct step *step, size_t n)
 		step->parts[i].parent = step;
 }
 
+static bool is_required(const json_t *column)
+{
+	return json_is_true(json_object_get(column, "required"));
+}
+
 static int plan_missing_columns(struct step *step, const json_t *columns, char *why)
 {
 	char reason[CHANNEL_WHY_BYTES];
 
 	for (size_t i = 0; i < step->columns_n; i++) {
 		const json_t *column = json_array_get(columns, i);
+		struct target *target = &step->targets[i];
 
-		step->is_copied &= step->sources[i] == (int)i;
-		if (step->sources[i] >= 0 || !json_is_true(json_object_get(column, "required")))
+		step->is_copied &= target->source == (int)i;
+		if (target->source >= 0 || column_default_put(column, &target->absent) || !is_required(column))
 			continue;
 		(void)snprintf(reason, sizeof reason, "the table requires the column %.200s, which the schema lacks",
 			       columns_get_name(column));
@@ -116,26 +118,74 @@ static int plan_missing_columns(struct step *step, const json_t *columns, char *
 	return OK;
 }
 
+/* `way` is the step that leads there, or NULL if the column stays null. */
+static int claim_column(struct step *step, size_t source, int index, const struct step *way, char *why)
+{
+	if (step->targets[index].source >= 0)
+		return refuse(&step->parts[source], why, "two fields of the schema would go to one column");
+	step->targets[index].source = (int)source;
+	step->targets[index].step = way;
+	return OK;
+}
+
+static int plan_way(struct step *step, size_t source, struct step *way, const json_t *columns, int index, int depth,
+		    char *why)
+{
+	const json_t *column = json_array_get(columns, (size_t)index);
+
+	way->is_required = is_required(column);
+	if (claim_column(step, source, index, way, why) != OK)
+		return E_BAD;
+	return plan_value(way, json_object_get(way->field, "type"), json_object_get(column, "type"), depth + 1, why);
+}
+
+static int plan_field(struct step *step, size_t source, const json_t *columns, int depth, char *why)
+{
+	struct step *part = &step->parts[source];
+	const json_t *type = json_object_get(part->field, "type");
+	int first = columns_find(columns, part->name), second = -1;
+
+	if (first < 0) {
+		part->may_demand = json_is_true(json_object_get(part->field, SCHEMA_ON_DEMAND));
+		return plan_value(part, type, NULL, depth + 1, why);
+	}
+	const json_t *column = json_array_get(columns, (size_t)first);
+	enum column_fit fit = columns_judge_fit(type, json_object_get(column, "type"));
+
+	/* The first column is null for a value in the second, which a required one must not be. */
+	if (fit != FITS_ALWAYS && !is_required(column))
+		second = columns_find_second(columns, column, type, fit);
+	if (second < 0)
+		return plan_way(step, source, part, columns, first, depth, why);
+	step->is_copied = false;
+	if (fit == FITS_NEVER) {
+		if (claim_column(step, source, first, NULL, why) != OK)
+			return E_BAD;
+		return plan_way(step, source, part, columns, second, depth, why);
+	}
+	part->second = mem_alloc(sizeof *part->second);
+	*part->second = (struct step){ .parent = step, .name = part->name, .field = part->field };
+	if (plan_way(step, source, part, columns, first, depth, why) != OK)
+		return E_BAD;
+	return plan_way(step, source, part->second, columns, second, depth, why);
+}
+
 static int plan_struct(struct step *step, const json_t *fields, const json_t *columns, int depth, char *why)
 {
 	add_parts(step, json_array_size(fields));
-	step->values = mem_alloc(step->parts_n * sizeof *step->values);
+	step->slots = mem_alloc(step->parts_n * sizeof *step->slots);
 	step->columns_n = json_array_size(columns);
-	step->sources = mem_alloc(step->columns_n * sizeof *step->sources);
-	memset(step->sources, -1, step->columns_n * sizeof *step->sources);
+	step->targets = mem_alloc(step->columns_n * sizeof *step->targets);
+	for (size_t i = 0; i < step->columns_n; i++) {
+		step->targets[i].source = -1;
+		buf_init(&step->targets[i].absent, INT32_MAX);
+	}
 	for (size_t i = 0; i < step->parts_n; i++) {
-		const json_t *field = json_array_get(fields, i);
 		struct step *part = &step->parts[i];
-		int index = columns_find(columns, part->name = columns_get_name(field));
-		const json_t *column = index >= 0 ? json_array_get(columns, (size_t)index) : NULL;
 
-		if (column && step->sources[index] >= 0)
-			return refuse(part, why, "two fields of the schema would go to one column");
-		if (column)
-			step->sources[index] = (int)i;
-		part->is_required = json_is_true(json_object_get(column, "required"));
-		part->may_demand = !column && json_is_true(json_object_get(field, SCHEMA_ON_DEMAND));
-		if (plan_value(part, json_object_get(field, "type"), json_object_get(column, "type"), depth + 1, why))
+		part->field = json_array_get(fields, i);
+		part->name = columns_get_name(part->field);
+		if (plan_field(step, i, columns, depth, why) != OK)
 			return E_BAD;
 		step->is_copied &= part->is_copied && !part->is_required;
 	}
@@ -178,8 +228,8 @@ static int plan_value(struct step *step, const json_t *type, const json_t *own, 
 	step->to = columns_parse_type(own);
 	if (step->from.kind == COLUMN_UNKNOWN || depth > ROW_DEPTH_MAX)
 		return refuse(step, why, "its type is unknown or nested too deeply");
-	step->is_copied = has_same_form(step->from, step->to);
-	if (own && !step->is_copied && !may_convert(step->from, step->to)) {
+	step->is_copied = columns_have_same_form(step->from, step->to);
+	if (own && !step->is_copied && columns_judge_fit(type, own) == FITS_NEVER) {
 		(void)snprintf(reason, sizeof reason, "the schema has %.50s, but the column is %.50s", step->from.name,
 			       step->to.name);
 		return refuse(step, why, reason);
@@ -196,9 +246,14 @@ static void release_step(struct step *step)
 {
 	for (size_t i = 0; i < step->parts_n; i++)
 		release_step(&step->parts[i]);
+	if (step->second)
+		release_step(step->second);
+	for (size_t i = 0; i < step->columns_n; i++)
+		buf_release(&step->targets[i].absent);
 	mem_free(step->parts);
-	mem_free(step->sources);
-	mem_free(step->values);
+	mem_free(step->second);
+	mem_free(step->targets);
+	mem_free(step->slots);
 }
 
 struct projection *projection_new(json_t *fields, const json_t *columns, char *why)
@@ -376,46 +431,127 @@ static bool put_bytes(const struct step *step, struct bytes value, struct buf *o
 	return step->to.kind == COLUMN_BINARY || utf8_is_valid(str_of_bytes(value));
 }
 
-static int put_value(const struct step *step, struct bytes value, struct buf *out, char *why);
-
-static int put_fields(const struct step *step, struct bytes rest, struct buf *out, char *why)
+/* A time that is finer than a microsecond is not held exactly. */
+static bool parse_time(struct bytes value, int64_t *ret_us)
 {
-	for (size_t i = 0; i < step->parts_n; i++) {
-		if (!take_value(&step->parts[i], &rest, &step->values[i]))
-			return refuse(step, why, "the decoded row ends too early");
-		if (step->parts[i].may_demand && step->values[i].p[0] != ROW_NULL) {
-			(void)refuse(&step->parts[i], why, "a time is finer than a microsecond, and needs this column");
-			return E_CONFLICT;
-		}
-	}
-	if (rest.len > 0)
-		return refuse(step, why, "the decoded row is too long");
-	for (size_t i = 0; i < step->columns_n; i++) {
-		int source = step->sources[i];
+	char text[ISO_TIME_BYTES];
 
-		if (source < 0) {
-			buf_u8(out, ROW_NULL);
-			continue;
-		}
-		int error = put_value(&step->parts[source], step->values[source], out, why);
+	(void)skip_bytes(&value, COUNT_BYTES);
+	if (value.len >= ISO_TIME_BYTES || memchr(value.p, 0, (size_t)value.len))
+		return false;
+	(void)snprintf(text, sizeof text, "%.*s", (int)value.len, (const char *)value.p);
+	const char *point = strchr(text, '.');
 
-		if (error != OK)
-			return error;
-	}
-	return OK;
+	for (size_t place = point ? strspn(point + 1, "0123456789") : 0; place > MICROS_DIGITS; place--)
+		if (point[place] != '0')
+			return false;
+	return iso_time_parse(text, MICROS_DIGITS, ret_us);
 }
 
-static int put_elements(const struct step *step, struct bytes rest, struct buf *out, char *why)
+static bool put_time(const struct step *step, struct bytes value, struct buf *out)
+{
+	__int128 count;
+	int64_t time_us;
+
+	if (step->from.kind != COLUMN_STRING)
+		count = read_exact(step->from, value.p) * (step->to.kind == COLUMN_DATE ? 1 : step->from.time_unit_us);
+	else if (parse_time(value, &time_us))
+		count = time_us;
+	else
+		return false;
+	buf_put(out, &count, step->to.bytes);
+	if (step->to.kind == COLUMN_DATE)
+		return count >= FIRST_DAY && count <= LAST_DAY;
+	if (step->to.kind == COLUMN_TIME)
+		return count >= 0 && count < DAY_US;
+	return count >= (__int128)FIRST_DAY * DAY_US && count < (__int128)(LAST_DAY + 1) * DAY_US;
+}
+
+static bool put_primitive(const struct step *step, struct bytes value, struct buf *out)
+{
+	switch (step->to.kind) {
+	case COLUMN_INT:
+	case COLUMN_LONG:
+	case COLUMN_DECIMAL:
+		return put_exact(step, value.p, out);
+	case COLUMN_FLOAT:
+	case COLUMN_DOUBLE:
+		return put_real(step, value.p, out);
+	case COLUMN_DATE:
+	case COLUMN_TIME:
+	case COLUMN_TIMESTAMP:
+	case COLUMN_TIMESTAMPTZ:
+		return put_time(step, value, out);
+	default:
+		return put_bytes(step, value, out);
+	}
+}
+
+static int put_value(const struct step *step, struct bytes value, struct output *out);
+
+/* A value goes to the first column if that holds it, so that queries which know only that one find what they can. */
+static const struct step *choose_way(const struct step *part, struct bytes value, struct output *out)
+{
+	size_t start = out->row->len;
+
+	if (!part->second)
+		return part;
+	int error = put_value(part, value, out);
+
+	out->row->len = start;
+	/* A field within the value lacks a column, and the second column would not help it. */
+	if (error != E_RANGE || out->misfit)
+		return part;
+	return part->second;
+}
+
+static int take_fields(const struct step *step, struct bytes rest, struct output *out)
+{
+	for (size_t i = 0; i < step->parts_n; i++) {
+		const struct step *part = &step->parts[i];
+		struct slot *slot = &step->slots[i];
+
+		if (!take_value(part, &rest, &slot->value))
+			return refuse(step, out->why, "the decoded row ends too early");
+		if (part->may_demand && slot->value.p[0] != ROW_NULL) {
+			(void)refuse(part, out->why, "a time is finer than a microsecond, and needs this column");
+			return E_CONFLICT;
+		}
+		slot->step = choose_way(part, slot->value, out);
+	}
+	return rest.len > 0 ? refuse(step, out->why, "the decoded row is too long") : OK;
+}
+
+static int put_fields(const struct step *step, struct bytes rest, struct output *out)
+{
+	int error = take_fields(step, rest, out);
+
+	for (size_t i = 0; error == OK && i < step->columns_n; i++) {
+		const struct target *target = &step->targets[i];
+
+		if (target->source < 0)
+			buf_put(out->row, target->absent.p, target->absent.len);
+		else if (target->step != step->slots[target->source].step)
+			buf_u8(out->row, ROW_NULL);
+		else
+			error = put_value(target->step, step->slots[target->source].value, out);
+		if (error == E_RANGE && !out->misfit)
+			out->misfit = step->parts[target->source].field;
+	}
+	return error;
+}
+
+static int put_elements(const struct step *step, struct bytes rest, struct output *out)
 {
 	uint32_t count = 0;
 	struct bytes value;
 
 	(void)take_count(&rest, &count);
-	buf_put(out, &count, COUNT_BYTES);
-	while (count-- > 0 && !out->bad) {
+	buf_put(out->row, &count, COUNT_BYTES);
+	while (count-- > 0 && !out->row->bad) {
 		for (size_t i = 0; i < step->parts_n; i++) {
 			(void)take_value(&step->parts[i], &rest, &value);
-			int error = put_value(&step->parts[i], value, out, why);
+			int error = put_value(&step->parts[i], value, out);
 
 			if (error != OK)
 				return error;
@@ -424,38 +560,42 @@ static int put_elements(const struct step *step, struct bytes rest, struct buf *
 	return OK;
 }
 
-static int put_value(const struct step *step, struct bytes value, struct buf *out, char *why)
+static int put_value(const struct step *step, struct bytes value, struct output *out)
 {
-	bool is_null = value.p[0] == ROW_NULL, fits;
+	bool is_null = value.p[0] == ROW_NULL;
 
 	if (is_null && step->is_required)
-		return refuse(step, why, "it is null, but the table requires a value");
+		return refuse(step, out->why, "it is null, but the table requires a value");
 	if (is_null || step->is_copied) {
-		buf_put(out, value.p, (size_t)value.len);
+		buf_put(out->row, value.p, (size_t)value.len);
 		return OK;
 	}
-	buf_u8(out, ROW_PRESENT);
+	buf_u8(out->row, ROW_PRESENT);
 	(void)skip_bytes(&value, 1);
 	if (step->to.kind == COLUMN_STRUCT)
-		return put_fields(step, value, out, why);
+		return put_fields(step, value, out);
 	if (step->to.kind > COLUMN_STRUCT)
-		return put_elements(step, value, out, why);
-	if (is_exact_number(step->to.kind))
-		fits = put_exact(step, value.p, out);
-	else if (is_real(step->to.kind))
-		fits = put_real(step, value.p, out);
-	else
-		fits = put_bytes(step, value, out);
-	return fits ? OK : refuse(step, why, "the type of its column cannot hold this value exactly");
+		return put_elements(step, value, out);
+	if (put_primitive(step, value, out->row))
+		return OK;
+	(void)refuse(step, out->why, "the type of its column cannot hold this value exactly");
+	return E_RANGE;
 }
 
 /* NOLINTEND(misc-no-recursion) */
 
-int projection_apply(const struct projection *projection, struct bytes row, struct buf *out, char *why)
+int projection_apply(struct projection *projection, struct bytes row, struct buf *out, char *why)
 {
-	int error = put_fields(&projection->root, row, out, why);
+	struct output output = { out, why, NULL };
+	int error = put_fields(&projection->root, row, &output);
 
+	projection->misfit = output.misfit;
 	if (error == OK && out->bad)
 		return refuse(&projection->root, why, "its row is too large");
 	return error;
+}
+
+const json_t *projection_get_misfit(const struct projection *projection)
+{
+	return projection->misfit;
 }

@@ -1,8 +1,8 @@
 /*
  * projection.h - turns rows with a schema's own columns into rows with a table's. Pure.
  *
- * It reorders, fills in null, leaves out fields that have no column, and converts a value where the column holds it
- * exactly. The terms are those of columns.h.
+ * It reorders, fills in null or a default, leaves out fields that have no column, and converts a value where the column
+ * holds it exactly. Any other value goes to the field's second column. The terms are those of columns.h.
  */
 #ifndef CHANNEL_DECODER_PROJECTION_H
 #define CHANNEL_DECODER_PROJECTION_H
@@ -19,9 +19,11 @@ bool projection_is_identity(const struct projection *projection);
 /* Whether the schema has fields, and none of them has a column. */
 bool projection_drops_all(const struct projection *projection);
 /*
- * Appends the row. After a failure, the rest of `out` is of no use. OK; E_BAD: a value does not fit; E_CONFLICT: a
- * field that is on demand has a value and no column.
+ * Appends the row. After a failure, the rest of `out` is of no use. OK; E_BAD: the row breaks a rule of the table;
+ * E_CONFLICT: a field that is on demand has a value and no column; E_RANGE: no column holds a value exactly.
  */
-int projection_apply(const struct projection *projection, struct bytes row, struct buf *out, char *why);
+int projection_apply(struct projection *projection, struct bytes row, struct buf *out, char *why);
+/* After E_RANGE: the field of that value. */
+const json_t *projection_get_misfit(const struct projection *projection);
 
 #endif

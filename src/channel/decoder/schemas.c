@@ -4,10 +4,14 @@
 #include <stdio.h>
 
 #include "base/strings.h"
+#include "base/utf8.h"
 #include "base/vector.h"
 #include "os/clock_os.h"
 
 #define SUBJECT_KEPT_MS 1000
+#define ABSENCE_KEPT_MS 10000
+#define FAILURE_KEPT_MS 500		/* less than a channel waits before it asks again for a value */
+#define TYPE_BYTES_MAX 1000
 #define BYTES_MAX ((size_t)16 << 20)
 #define COLUMNS_BYTES_MAX (2 << 20)
 #define BYTES_PER_COLUMNS_BYTE 16	/* jansson's tree and the projection, for the text */
@@ -25,6 +29,7 @@ static void forget_layouts(struct known_schema *known)
 		json_decref(known->layouts[i].fields);
 		projection_free(known->layouts[i].projection);
 		mem_free(known->layouts[i].defect);
+		mem_free(known->layouts[i].type);
 	}
 	mem_free(known->layouts);
 	known->layouts = NULL;
@@ -68,8 +73,6 @@ void schemas_release(struct schemas *schemas)
 
 static struct schema *make_schema(struct schemas *schemas, json_t *definition, int32_t id)
 {
-	if (schemas->message)
-		json_object_set_new(definition, "message", json_string(schemas->message));
 	schemas->bytes += json_dumpb(definition, NULL, 0, JSON_COMPACT);
 	return schema_new(definition, id);
 }
@@ -85,6 +88,8 @@ static int replace_given(struct schemas *schemas, const json_t *latest, char *wh
 
 	if (!definition)
 		return E_AGAIN;
+	if (schemas->message)
+		json_object_set_new(definition, "message", json_string(schemas->message));
 	forget_schema(&schemas->given);
 	schemas->given.schema = make_schema(schemas, definition, id);
 	return OK;
@@ -108,6 +113,19 @@ int schemas_update_given(struct schemas *schemas, bool must_ask, char *why)
 	if (error == OK)
 		schemas->given_ms = now_ms;
 	return error;
+}
+
+bool schemas_find_subject(struct schemas *schemas)
+{
+	char why[CHANNEL_WHY_BYTES];
+
+	if (schemas->has_subject || schemas_now_ms() < schemas->subject_known_until_ms)
+		return schemas->has_subject;
+	int error = schemas_update_given(schemas, true, why);
+
+	schemas->has_subject = error == OK;
+	schemas->subject_known_until_ms = schemas_now_ms() + (error == E_NOENT ? ABSENCE_KEPT_MS : FAILURE_KEPT_MS);
+	return schemas->has_subject;
 }
 
 static bool has_id(const struct known_schema *known, struct schema_id id)
@@ -152,8 +170,9 @@ int schemas_fetch(struct schemas *schemas, struct schema_id id, struct known_sch
 static bool is_setup_wrong(const struct schemas *schemas, const struct known_schema *known)
 {
 	const char *defect = known->schema->defect;
+	bool is_chosen = schemas->source != FROM_RECORDS && known == &schemas->given;
 
-	return defect && (schemas->source != FROM_RECORDS || strcmp(defect, SCHEMA_NO_PROTOBUF) == 0);
+	return defect && (is_chosen || strcmp(defect, SCHEMA_NO_PROTOBUF) == 0);
 }
 
 int schemas_run(struct schemas *schemas, struct known_schema *known, enum schema_operation operation, struct bytes in,
@@ -184,6 +203,25 @@ static json_t *parse_columns(const struct buf *text, char *why)
 	return NULL;
 }
 
+static int read_type(struct schemas *schemas, struct known_schema *known, struct bytes variant, struct layout *layout,
+		     char *why)
+{
+	char name[TYPE_BYTES_MAX];
+	struct buf text;
+
+	buf_init(&text, SCHEMA_PAYLOAD_BYTES_MAX);
+	int error = schemas_run(schemas, known, SCHEMA_TYPE, variant, &text, why);
+
+	if (error == OK && text.len > 0) {
+		struct str given = { (const char *)text.p + 1, (int32_t)text.len - 1 };
+
+		layout->is_alternative = text.p[0];
+		layout->type = mem_strdup(name, (size_t)utf8_copy_valid(given, sizeof name, name));
+	}
+	buf_release(&text);
+	return error;
+}
+
 struct layout *schemas_get_layout(struct schemas *schemas, struct known_schema *known, uint32_t variant, char *why)
 {
 	struct layout layout = { .variant = variant };
@@ -200,8 +238,12 @@ struct layout *schemas_get_layout(struct schemas *schemas, struct known_schema *
 	layout.fields = error == OK ? parse_columns(&text, why) : NULL;
 	schemas->bytes += sizeof layout + CHANNEL_WHY_BYTES + (layout.fields ? text.len * BYTES_PER_COLUMNS_BYTE : 0);
 	buf_release(&text);
-	if (error == E_AGAIN)
+	if (layout.fields)
+		error = read_type(schemas, known, (struct bytes){ request, sizeof request }, &layout, why);
+	if (error == E_AGAIN) {
+		json_decref(layout.fields);
 		return NULL;
+	}
 	layout.defect = layout.fields ? NULL : mem_strdup(why, strlen(why));
 	vector_append(known->layouts, known->layouts_n, layout);
 	return &known->layouts[known->layouts_n - 1];

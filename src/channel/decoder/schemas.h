@@ -10,6 +10,8 @@
 struct layout {				/* of one variant of a schema (schema/protocol.h) */
 	uint32_t variant;
 	json_t *fields;			/* NULL: see the defect */
+	char *type;			/* the name of its record or message; NULL: see the defect */
+	bool is_alternative;
 	uint64_t table_version;		/* of the columns for which the rest holds; 0: none */
 	struct projection *projection;	/* NULL: see the defect */
 	char *defect;
@@ -29,6 +31,9 @@ struct schemas {			/* starts zeroed */
 	enum { FROM_RECORDS,
 	       FROM_SUBJECT,
 	       FROM_FILE } source;
+	bool needs_subject;		/* of keys: they have schemas only if the registry has the subject */
+	bool has_subject;		/* as the registry has said, which holds until subject_known_until_ms */
+	uint64_t subject_known_until_ms;
 	struct converter converter;
 
 	struct known_schema given;	/* of the file or the subject; its schema is NULL until it is known */
@@ -41,7 +46,7 @@ struct schemas {			/* starts zeroed */
 };
 
 /* `why` has CHANNEL_WHY_BYTES everywhere. The caller releases the schemas also after a failure. */
-bool schemas_configure(struct schemas *schemas, const struct properties *settings, char *why);
+bool schemas_configure(struct schemas *schemas, const struct properties *settings, bool is_key, char *why);
 void schemas_release(struct schemas *schemas);
 
 uint64_t schemas_now_ms(void);
@@ -52,6 +57,8 @@ void schemas_limit_memory(struct schemas *schemas);
  * there is no such subject; E_AGAIN.
  */
 int schemas_update_given(struct schemas *schemas, bool must_ask, char *why);
+/* Whether the registry has the subject. One that fails, or that refuses the question, is taken to have none. */
+bool schemas_find_subject(struct schemas *schemas);
 /* NULL: it is not at hand. */
 struct known_schema *schemas_find(struct schemas *schemas, struct schema_id id);
 /* Asks the registry. OK; E_BAD: it has none for certain; E_NOENT: it has none so far; E_AGAIN. */

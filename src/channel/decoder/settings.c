@@ -14,14 +14,33 @@
 #define CA "schema.registry.ssl.ca.location"
 #define USER_INFO "basic.auth.user.info"
 #define TOKEN "bearer.auth.token"
-#define SUBJECT "value.schema.subject"
-#define SCHEMA_FILE "value.schema.file"
-#define TYPE "value.schema.type"
-#define MESSAGE "value.schema.message"
+
+struct names {
+	const char *subject, *file, *type, *message;
+	const char *subject_suffix;
+};
+
+static const struct names of_values = { "value.schema.subject", "value.schema.file", "value.schema.type",
+					"value.schema.message", "-value" };
+static const struct names of_keys = { "key.schema.subject", "key.schema.file", "key.schema.type", "key.schema.message",
+				      "-key" };
 
 bool decoder_knows_setting(const char *name)
 {
-	static const char *const names[] = { URL, CA, USER_INFO, TOKEN, SUBJECT, SCHEMA_FILE, TYPE, MESSAGE };
+	const char *const names[] = {
+		URL,
+		CA,
+		USER_INFO,
+		TOKEN,
+		of_values.subject,
+		of_values.file,
+		of_values.type,
+		of_values.message,
+		of_keys.subject,
+		of_keys.file,
+		of_keys.type,
+		of_keys.message,
+	};
 
 	for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
 		if (strcmp(names[i], name) == 0)
@@ -40,6 +59,12 @@ static const char *get_setting(const struct properties *settings, const char *na
 static bool refuse(char *why, const char *name, const char *reason)
 {
 	(void)snprintf(why, CHANNEL_WHY_BYTES, "%s: %.500s", name, reason);
+	return false;
+}
+
+static bool refuse_for_other(char *why, const char *name, const char *reason, const char *other)
+{
+	(void)snprintf(why, CHANNEL_WHY_BYTES, "%s: %s %s", name, reason, other);
 	return false;
 }
 
@@ -78,30 +103,31 @@ static const char *parse_type(const char *name)
 	return NULL;
 }
 
-static bool read_file(struct schemas *schemas, const struct properties *settings, char *why)
+static bool read_file(struct schemas *schemas, const struct properties *settings, const struct names *names, char *why)
 {
-	const char *type = get_setting(settings, TYPE);
-	struct schema_file file = { .path = get_setting(settings, SCHEMA_FILE), .message = schemas->message };
+	const char *type = get_setting(settings, names->type);
+	struct schema_file file = { .path = get_setting(settings, names->file), .message = schemas->message };
 
 	file.type = type ? parse_type(type) : schema_file_find_type(file.path);
 	if (!file.type && type)
-		return refuse(why, TYPE, "it must be avro, protobuf or json");
+		return refuse(why, names->type, "it must be avro, protobuf or json");
 	if (!file.type)
-		return refuse(why, TYPE, "it is needed, since the file does not end in .avsc, .proto or .json");
+		return refuse(why, names->type, "it is needed, since the file does not end in .avsc, .proto or .json");
 	if (file.message && strcmp(file.type, "PROTOBUF") != 0)
-		return refuse(why, MESSAGE, "only a Protobuf schema has messages");
+		return refuse(why, names->message, "only a Protobuf schema has messages");
 	json_t *definition = schema_file_read(&file);
 
 	if (!definition)
-		return refuse_file(why, SCHEMA_FILE, file.failed_path, file.failure);
+		return refuse_file(why, names->file, file.failed_path, file.failure);
 	schemas->source = FROM_FILE;
 	schemas->given.schema = schema_new(definition, 0);
 	return true;
 }
 
-static bool choose_subject(struct schemas *schemas, const struct properties *settings, char *why)
+static bool choose_subject(struct schemas *schemas, const struct properties *settings, const struct names *names,
+			   char *why)
 {
-	const char *subject = get_setting(settings, SUBJECT), *topic = get_setting(settings, "topic");
+	const char *subject = get_setting(settings, names->subject), *topic = get_setting(settings, "topic");
 
 	if (subject) {
 		schemas->source = FROM_SUBJECT;
@@ -109,30 +135,31 @@ static bool choose_subject(struct schemas *schemas, const struct properties *set
 		return true;
 	}
 	if (schemas->message)
-		return refuse(why, MESSAGE, "it needs " SCHEMA_FILE " or " SUBJECT);
+		return refuse_for_other(why, names->message, "it needs a subject, or", names->file);
 	if (!topic)
 		return refuse(why, "topic", "it is required");
-	size_t bytes = strlen(topic) + sizeof "-value";
+	size_t bytes = strlen(topic) + strlen(names->subject_suffix) + 1;
 
 	schemas->subject = mem_alloc(bytes);
-	(void)snprintf(schemas->subject, bytes, "%s-value", topic);
+	(void)snprintf(schemas->subject, bytes, "%s%s", topic, names->subject_suffix);
 	return true;
 }
 
-bool schemas_configure(struct schemas *schemas, const struct properties *settings, char *why)
+bool schemas_configure(struct schemas *schemas, const struct properties *settings, bool is_key, char *why)
 {
-	const char *message = get_setting(settings, MESSAGE), *file = get_setting(settings, SCHEMA_FILE);
+	const struct names *names = is_key ? &of_keys : &of_values;
+	const char *message = get_setting(settings, names->message), *file = get_setting(settings, names->file);
 
 	if (message && !utf8_is_valid(str_of(message)))
-		return refuse(why, MESSAGE, "it is not UTF-8");
+		return refuse(why, names->message, "it is not UTF-8");
 	schemas->message = message ? mem_strdup(message, strlen(message)) : NULL;
-	if (file && get_setting(settings, SUBJECT))
-		return refuse(why, SCHEMA_FILE, "give either this or " SUBJECT);
+	if (file && get_setting(settings, names->subject))
+		return refuse_for_other(why, names->file, "give either this or", names->subject);
 	if (file)
-		return read_file(schemas, settings, why);
-	if (get_setting(settings, TYPE))
-		return refuse(why, TYPE, "it needs " SCHEMA_FILE);
+		return read_file(schemas, settings, names, why);
+	if (get_setting(settings, names->type))
+		return refuse_for_other(why, names->type, "it needs", names->file);
 	if (!get_setting(settings, URL))
-		return refuse(why, URL, "values with a schema need either this or " SCHEMA_FILE);
-	return choose_subject(schemas, settings, why) && open_registry(schemas, settings, why);
+		return refuse_for_other(why, URL, "a schema needs either this or", names->file);
+	return choose_subject(schemas, settings, names, why) && open_registry(schemas, settings, why);
 }

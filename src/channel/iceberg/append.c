@@ -1,6 +1,5 @@
 /* append.c - commits a delivery as a snapshot of the table; see table.h. */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "auth/json.h"
 #include "base/conf.h"
@@ -12,33 +11,17 @@
 #include "channel/iceberg/table.h"
 #include "channel/objects.h"
 
-/* A reader opens every manifest of a snapshot, and each commit adds one. */
-#define MERGED_AT_ONCE 16
-#define MERGED_BELOW_BYTES (1 << 20)
-
 struct append {
-	struct manifest_file added;	/* path NULL: the delivery has no files */
-	/* The list that was uploaded last. It serves again while the table stays as it is. */
-	struct snapshot_identity snapshot;
-	char list_url[OBJECT_URL_BYTES];
+	struct new_snapshot snapshot;	/* its list serves again while the table stays as it is */
+	struct letters_tag tag;
+	bool omits_tag;			/* in the next attempt */
 };
-
-static char *make_url(struct channel *ch, enum table_file kind)
-{
-	char prefix[OBJECT_URL_BYTES], url[2 * OBJECT_URL_BYTES];
-
-	table_make_prefix(ch, kind, prefix);
-	int len = snprintf(url, sizeof url, "%s" TABLE_NUMBER_FORMAT "-m%0*llu%u.%s", prefix,
-			   (long long)ch->next.number, TABLE_DELIVERY_DIGITS, strtoull(ch->next.delivery, NULL, 16),
-			   table_of(ch)->names_used++, kind == TABLE_DATA ? "parquet" : "avro");
-
-	return mem_strdup(url, (size_t)len);
-}
 
 int table_add_file(struct channel *ch, const struct finished_file *file)
 {
 	struct table *table = table_of(ch);
-	struct data_file entry = { make_url(ch, TABLE_DATA), file->content.len, .statistics = file->statistics };
+	char *url = table_make_url(ch, TABLE_DATA);
+	struct data_file entry = { url, file->content.len, .statistics = file->statistics };
 
 	if (file->key.period != FILE_NO_PERIOD) {
 		entry.has_partition = true;
@@ -60,151 +43,48 @@ void table_end_delivery(struct channel *ch)
 	table->names_used = 0;
 }
 
-/* ---- manifests ---- */
+/* ---- the request ---- */
 
-static int put_manifest(struct channel *ch, struct buf *content, struct manifest_file *entry)
+/* A new string. */
+static json_t *format_progress(struct channel *ch, const struct snapshot_identity *snapshot)
 {
-	must(!content->bad);
-	entry->path = make_url(ch, TABLE_MANIFEST);
-	int err = objects_put(ch, entry->path, bytes_of_buf(content));
+	struct buf text;
 
-	buf_release(content);
-	return err;
+	ch->next.snapshot_id = snapshot->id;
+	ch->next.snapshot_sequence = snapshot->sequence;
+	buf_init(&text, PROGRESS_BYTES_MAX);
+	progress_write(&ch->next, &text);
+	must(!text.bad);
+	json_t *progress = json_stringn((const char *)text.p, text.len);
+
+	buf_release(&text);
+	return progress;
 }
 
-static int write_added_manifest(struct channel *ch, struct manifest_file *ret)
-{
-	const struct table *table = table_of(ch);
-	struct buf content;
-
-	buf_init(&content, INT32_MAX);
-	manifest_write(&(struct manifest_layout){ table->schema, table->spec }, table->files, table->files_n, &content,
-		       ret);
-	return put_manifest(ch, &content, ret);
-}
-
-/* Another engine's manifests have other shapes and deleted entries, and are that engine's to merge. */
-static bool may_merge(const struct channel *ch, const struct manifest_file *entry, const char *prefix)
-{
-	if (!str_has_prefix(str_of(entry->path), str_of(prefix)) || entry->bytes >= MERGED_BELOW_BYTES)
-		return false;
-	return entry->spec_id == metadata_get_number(table_of(ch)->spec, "spec-id", 0);
-}
-
-static bool read_and_merge(struct channel *ch, const struct manifest_file *entries, struct buf *out,
-			   struct manifest_file *ret)
-{
-	const struct table *table = table_of(ch);
-	struct buckets *buckets = ch->ports.buckets;
-	struct buf buffers[MERGED_AT_ONCE];
-	struct bytes contents[MERGED_AT_ONCE];
-	bool is_done = true;
-
-	for (size_t i = 0; i < MERGED_AT_ONCE; i++) {
-		buf_init(&buffers[i], MERGED_BELOW_BYTES);
-		is_done = is_done && buckets->calls->get(buckets, entries[i].path, &buffers[i], NULL, ch->why) == OK;
-		contents[i] = bytes_of_buf(&buffers[i]);
-	}
-	is_done = is_done && manifest_merge(&(struct manifest_layout){ table->schema, table->spec }, entries, contents,
-					    MERGED_AT_ONCE - (size_t)mutant(MERGE_DROPS_MANIFEST), out, ret, ch->why);
-	for (size_t i = 0; i < MERGED_AT_ONCE; i++)
-		buf_release(&buffers[i]);
-	return is_done;
-}
-
-/* Replaces small manifests of the channel by one. A failure leaves them as they are, and delays no record. */
-static int merge_manifests(struct channel *ch, const struct snapshot_identity *snapshot, struct manifest_list *list)
-{
-	struct manifest_file entries[MERGED_AT_ONCE], merged = { 0 };
-	size_t places[MERGED_AT_ONCE], n = 0;
-	char prefix[OBJECT_URL_BYTES];
-	struct buf content;
-
-	table_make_prefix(ch, TABLE_MANIFEST, prefix);
-	for (size_t i = 0; i < list->n && n < MERGED_AT_ONCE; i++) {
-		if (may_merge(ch, &list->v[i], prefix)) {
-			entries[n] = list->v[i];
-			places[n++] = i;
-		}
-	}
-	if (n < MERGED_AT_ONCE)
-		return OK;
-	buf_init(&content, INT32_MAX);
-	if (!read_and_merge(ch, entries, &content, &merged)) {
-		buf_release(&content);
-		(void)status_fail(ch, CONCERN_MAINTENANCE, CHANNEL_MAINTENANCE_FAILING);
-		return OK;
-	}
-	merged.sequence = snapshot->sequence;
-	merged.added_snapshot_id = snapshot->id;
-	int err = put_manifest(ch, &content, &merged);
-
-	while (n-- > 0) {
-		manifest_file_release(&list->v[places[n]]);
-		memmove(&list->v[places[n]], &list->v[places[n] + 1], (--list->n - places[n]) * sizeof *list->v);
-	}
-	vector_push(list->v, list->n, list->capacity, merged);
-	return err;
-}
-
-/* ---- the snapshot ---- */
-
-static int put_list(struct channel *ch, struct append *append, const struct manifest_list *inherited)
-{
-	struct manifest_file *entries = mem_alloc((inherited->n + 1) * sizeof *entries);
-	char *url = make_url(ch, TABLE_LIST);
-	struct buf content;
-	size_t n = 0;
-
-	if (append->added.path) {
-		append->added.sequence = append->added.min_sequence = append->snapshot.sequence;
-		append->added.added_snapshot_id = append->snapshot.id;
-		entries[n++] = append->added;
-	}
-	for (size_t i = 0; i < inherited->n; i++)
-		entries[n++] = inherited->v[i];
-	buf_init(&content, INT32_MAX);
-	manifest_list_write(entries, n, &append->snapshot, &content);
-	must(!content.bad);
-	int err = objects_put(ch, url, bytes_of_buf(&content));
-
-	(void)snprintf(append->list_url, sizeof append->list_url, "%s", url);
-	buf_release(&content);
-	mem_free(url);
-	mem_free(entries);
-	return err;
-}
-
-/* E_AGAIN: the parent's list cannot be read, perhaps because the parent has expired since it was seen. */
-static int write_list(struct channel *ch, struct append *append)
+/* Results as snapshot_put_list(). */
+static int put_lists(struct channel *ch, struct append *append)
 {
 	const json_t *metadata = table_of(ch)->metadata;
 	int64_t parent_id = metadata_get_current_id(metadata);
 	int64_t sequence = metadata_get_number(metadata, "last-sequence-number", 0) + 1;
-	const char *parent_list = json_member_str(metadata_find_snapshot(metadata, parent_id), "manifest-list").p;
-	struct manifest_list inherited = { 0 };
-	uint64_t chance;
+	int err = letters_tag_put_list(ch, &append->tag, sequence);
+
+	if (err != OK)
+		return err;
+	struct snapshot_identity identity = snapshot_draw_identity(ch, sequence + append->tag.is_wanted, parent_id);
 
 	/* A catalog that refuses for hours must not make the channel fill the bucket with lists. */
-	if (append->list_url[0] && append->snapshot.sequence == sequence && append->snapshot.parent_id == parent_id)
+	if (snapshot_has_list_for(&append->snapshot, &identity))
 		return OK;
-	if (append->list_url[0] && mutant(KEEPS_STALE_LIST)) {
-		append->snapshot.sequence = sequence;
-		append->snapshot.parent_id = parent_id;
+	if (append->snapshot.list_url[0] && mutant(KEEPS_STALE_LIST)) {
+		append->snapshot.identity = identity;
 		return OK;
 	}
-	int err = parent_list ? table_read_list(ch, parent_list, &inherited) : OK;
+	json_t *progress = format_progress(ch, &identity);
 
-	if (err == OK) {
-		ch->ports.host->random(ch->ports.host, &chance, sizeof chance);
-		append->snapshot = (struct snapshot_identity){ (int64_t)(chance >> 2) + 1, sequence, parent_id };
-		err = merge_manifests(ch, &append->snapshot, &inherited);
-	} else {
-		err = status_fail_port(ch, CONCERN_COMMIT, CHANNEL_STORE_UNAVAILABLE, err);
-	}
-	if (err == OK)
-		err = put_list(ch, append, &inherited);
-	manifest_list_release(&inherited);
+	err = snapshot_put_list(ch, &append->snapshot, &identity, metadata_find_snapshot(metadata, parent_id),
+				json_string_value(progress));
+	json_decref(progress);
 	return err;
 }
 
@@ -246,38 +126,18 @@ static json_t *make_summary(const struct table *table, const json_t *parent)
 	return summary;
 }
 
-static json_t *format_progress(struct channel *ch, const struct snapshot_identity *snapshot)
-{
-	struct buf text;
-
-	ch->next.snapshot_id = snapshot->id;
-	ch->next.snapshot_sequence = snapshot->sequence;
-	buf_init(&text, PROGRESS_BYTES_MAX);
-	progress_write(&ch->next, &text);
-	must(!text.bad);
-	json_t *progress = json_stringn((const char *)text.p, text.len);
-
-	buf_release(&text);
-	return progress;
-}
-
 static json_t *make_request(struct channel *ch, const struct append *append)
 {
 	const struct table *table = table_of(ch);
-	const struct snapshot_identity *identity = &append->snapshot;
+	const struct snapshot_identity *identity = &append->snapshot.identity;
 	const json_t *parent = metadata_find_snapshot(table->metadata, identity->parent_id);
 	json_t *request = table_begin_request(ch, true), *summary = make_summary(table, parent);
-	json_t *progress = format_progress(ch, identity);
 	/* Catalogs refuse a snapshot that is older than its parent, as it would be by a clock that is behind. */
 	int64_t time_ms = max(channel_wall_ms(ch), metadata_get_number(parent, "timestamp-ms", 0));
 	char key[PROGRESS_KEY_BYTES];
 
-	metadata_make_key(ch->settings->name, key);
-	json_object_set(summary, key, progress);
-	json_t *snapshot = json_pack("{sI sI sI ss so sO}", "snapshot-id", (json_int_t)identity->id, "sequence-number",
-				     (json_int_t)identity->sequence, "timestamp-ms", (json_int_t)time_ms,
-				     "manifest-list", append->list_url, "summary", summary, "schema-id",
-				     json_object_get(metadata_get_schema(table->metadata), "schema-id"));
+	metadata_make_key(ch->destination->progress_name, key);
+	json_object_set_new(summary, key, progress_format_summary(&ch->next));
 	/* Setting the branch replaces it whole, with the retention that its owner has given it. */
 	json_t *main_branch = json_object_get(json_object_get(table->metadata, "refs"), "main");
 	json_t *move = json_pack("{ss ss ss sI}", "action", "set-snapshot-ref", "ref-name", "main", "type", "branch",
@@ -285,32 +145,34 @@ static json_t *make_request(struct channel *ch, const struct append *append)
 
 	if (json_is_object(main_branch))
 		json_object_update_missing(move, main_branch);
-	if (parent)
-		json_object_set_new(snapshot, "parent-snapshot-id", json_integer(identity->parent_id));
-	table_add_update(request, json_pack("{ss so}", "action", "add-snapshot", "snapshot", snapshot));
+	/* A millisecond earlier, so that a reader which looks for a time among all snapshots finds the rows. */
+	if (append->tag.is_wanted && !append->omits_tag)
+		letters_tag_add_updates(ch, &append->tag, time_ms - 1, request);
+	table_add_update(request, snapshot_format_update(ch, &append->snapshot, time_ms, summary));
 	table_add_update(request, move);
-	table_add_update(request, json_pack("{ss s{so}}", "action", "set-properties", "updates", key, progress));
+	table_add_update(request, json_pack("{ss s{so}}", "action", "set-properties", "updates", key,
+					    format_progress(ch, identity)));
 	return request;
 }
+
+/* ---- the commit ---- */
 
 /* Results are those of delivery_find_outcome(), for the metadata that was seen last. */
 static int find_outcome(struct channel *ch)
 {
 	const struct table *table = table_of(ch);
 	struct stored stored = { 0 };
-	char key[PROGRESS_KEY_BYTES];
 
 	if (!table->metadata || !str_is(json_member_str(table->metadata, "table-uuid"), table->uuid))
 		return E_CONFLICT;
-	metadata_make_key(ch->settings->name, key);
-	if (!metadata_find_progress(table->metadata, key, &stored, ch->why))
+	if (table_find_progress(ch, table->metadata, &stored) != OK)
 		return E_CONFLICT;
 	int err = delivery_find_outcome(ch, &stored);
 
 	/* An earlier attempt may be the one that was stored. */
 	if (err == OK)
 		progress_copy(&ch->next, &stored.progress);
-	progress_release(&stored.progress);
+	stored_release(&stored);
 	return err;
 }
 
@@ -318,7 +180,7 @@ static int find_outcome(struct channel *ch)
 static int send_commit(struct channel *ch, struct append *append)
 {
 	json_t *metadata = NULL;
-	int err = write_list(ch, append);
+	int err = put_lists(ch, append);
 
 	if (err != OK)
 		return err;
@@ -326,6 +188,9 @@ static int send_commit(struct channel *ch, struct append *append)
 
 	err = ch->ports.catalog->calls->commit(ch->ports.catalog, request, &metadata, ch->why);
 	json_decref(request);
+	/* A catalog without tags must not stop the rows. Any other refusal is of both forms of the request. */
+	if (err == E_BAD)
+		append->omits_tag = !append->omits_tag;
 	if (err != OK)
 		return status_fail_port(ch, CONCERN_COMMIT, CHANNEL_CATALOG_UNAVAILABLE, err);
 	err = table_adopt(ch, metadata);
@@ -338,8 +203,10 @@ static int send_commit(struct channel *ch, struct append *append)
 int table_commit(struct channel *ch)
 {
 	struct append append = { 0 };
-	int err = table_of(ch)->files_n > 0 ? write_added_manifest(ch, &append.added) : OK;
+	int err = snapshot_put_manifest(ch, &append.snapshot, table_of(ch)->files, table_of(ch)->files_n);
 
+	if (err == OK)
+		err = letters_tag_begin(ch, &append.tag);
 	/*
 	 * The request pins the snapshot of the metadata that was seen last, and the progress in that metadata is
 	 * checked first. Together they make the commit conditional on the progress, and let it pass others' commits.
@@ -354,9 +221,12 @@ int table_commit(struct channel *ch)
 			continue;
 		/* If this fails too, the next attempt has the old condition, which is safe. */
 		(void)ch->destination->calls->load(ch, true, &stored);
-		progress_release(&stored.progress);
+		stored_release(&stored);
 		err = OK;
 	}
-	manifest_file_release(&append.added);
+	if (err == OK)
+		letters_tag_note_commit(ch, &append.tag);
+	snapshot_release(&append.snapshot);
+	snapshot_release(&append.tag.snapshot);
 	return err;
 }

@@ -1,314 +1,229 @@
 /*
- * maintenance.c - expires the channel's snapshots, and removes its files that no snapshot has. See table.h.
+ * maintenance.c - expires the oldest of the channel's snapshots, and warns of what only an engine can do. See table.h.
  *
- * Each round decides from the table and the bucket alone, so what a crash leaves undone is done by the next. Data files
- * that were committed are never removed here: if another engine has rewritten them, that engine's expiry removes them.
+ * It removes only the manifest lists and manifests that its own expiry has freed (CHANNEL-5), and never a data file.
+ * What to remove is known only to this process. So a restart leaves orphans, which an engine's upkeep removes.
  */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "auth/json.h"
-#include "base/conf.h"
 #include "base/mutant.h"
 #include "base/strings.h"
 #include "base/vector.h"
-#include "channel/iceberg/metadata.h"
+#include "channel/iceberg/expiry.h"
 #include "channel/iceberg/table.h"
-#include "channel/objects.h"
 
-#define EXPIRED_AT_ONCE 100		/* each costs a listing, during which no record is read */
-#define DELIVERY_BYTES (TABLE_DELIVERY_DIGITS + 1)
+#define EXPIRED_AT_ONCE 100		/* each costs a request, during which no record is read */
+#define REMOVED_AT_ONCE 400
+#define FREED_MAX 100000		/* while the bucket refuses removals */
+#define METADATA_BYTES_WARNED (10 << 20)	/* AWS Glue refuses a table with twice as much */
 
-struct own_snapshot {
-	int64_t id, number, time_ms;
-	char delivery[DELIVERY_BYTES];
-};
+/* ---- removal ---- */
 
-struct own_snapshots {			/* by ascending number */
-	struct own_snapshot *v;
-	size_t n, capacity;
-};
-
-/* The number and the delivery in the name of one of the channel's files. */
-static bool parse_name(const char *url, const char *prefix, int64_t *ret_number, char ret_delivery[DELIVERY_BYTES])
+static void forget_freed(struct table *table, size_t from, size_t to)
 {
-	struct str rest = str_of(url);
-
-	if (rest.len <= 0 || !str_skip_prefix(&rest, prefix))
-		return false;
-	struct str number = str_next_field(&rest, '-');
-
-	if (number.len != TABLE_NUMBER_DIGITS || rest.len <= DELIVERY_BYTES || rest.p[0] != 'm')
-		return false;
-	memcpy(ret_delivery, rest.p + 1, TABLE_DELIVERY_DIGITS);
-	ret_delivery[TABLE_DELIVERY_DIGITS] = 0;
-	return conf_parse_int(number, ret_number);
+	if (from == to)
+		return;
+	for (size_t i = from; i < to; i++)
+		mem_free(table->freed[i].url);
+	memmove(&table->freed[from], &table->freed[to], (table->freed_n - to) * sizeof *table->freed);
+	table->freed_n -= to - from;
 }
 
-static int compare_numbers(const void *a, const void *b)
+void table_forget_freed(struct table *table)
 {
-	const struct own_snapshot *x = a, *y = b;
-
-	return (x->number > y->number) - (x->number < y->number);
+	forget_freed(table, 0, table->freed_n);
 }
 
-static struct own_snapshots list_own_snapshots(const struct channel *ch)
+static int remove_freed(struct channel *ch)
 {
-	const json_t *snapshots = json_object_get(table_of(ch)->metadata, "snapshots");
-	struct own_snapshots own = { 0 };
-	char prefix[OBJECT_URL_BYTES];
+	struct table *table = table_of(ch);
+	struct buckets *buckets = ch->ports.buckets;
+	size_t done = 0;
+	int err = OK;
 
-	table_make_prefix(ch, TABLE_LIST, prefix);
-	for (size_t i = 0; i < json_array_size(snapshots); i++) {
-		const json_t *snapshot = json_array_get(snapshots, i);
-		struct own_snapshot one = { .id = metadata_get_number(snapshot, "snapshot-id", NO_SNAPSHOT),
-					    .time_ms = metadata_get_number(snapshot, "timestamp-ms", INT64_MAX) };
+	for (; done < table->freed_n && done < REMOVED_AT_ONCE && !channel_is_stopping(ch); done++) {
+		const struct freed_file *file = &table->freed[done];
 
-		if (parse_name(json_member_str(snapshot, "manifest-list").p, prefix, &one.number, one.delivery))
-			vector_push(own.v, own.n, own.capacity, one);
+		if (channel_now_ms(ch) < file->due_ms)
+			break;
+		/* A catalog may lose a commit that it has confirmed, or be restored. The table needs its files then. */
+		if (metadata_find_snapshot(table->metadata, file->snapshot_id)) {
+			table_forget_freed(table);
+			return OK;
+		}
+		err = buckets->calls->remove(buckets, file->url, ch->why);
+		if (err != OK)
+			break;
 	}
-	if (own.n > 1)
-		qsort(own.v, own.n, sizeof *own.v, compare_numbers);
-	return own;
-}
-
-static bool has_number(const struct own_snapshots *own, int64_t number)
-{
-	return own->n > 0 &&
-	       bsearch(&(struct own_snapshot){ .number = number }, own->v, own->n, sizeof *own->v, compare_numbers);
+	forget_freed(table, 0, done);
+	return err;
 }
 
 /* ---- expiry ---- */
 
-static const char *get_list_url(const json_t *metadata, int64_t snapshot_id)
-{
-	return json_member_str(metadata_find_snapshot(metadata, snapshot_id), "manifest-list").p;
-}
-
-static bool is_referenced(const json_t *metadata, int64_t id)
-{
-	const char *name;
-	json_t *ref;
-
-	json_object_foreach(json_object_get(metadata, "refs"), name, ref)
-		if (metadata_get_number(ref, "snapshot-id", NO_SNAPSHOT) == id)
-			return true;
-	return metadata_get_current_id(metadata) == id;
-}
-
-static bool has_expired(const struct channel *ch, const struct own_snapshots *own, size_t at)
-{
-	const struct own_snapshot *snapshot = &own->v[at];
-
-	/* After a rollback the table's property is ahead, and only this snapshot has the true progress. */
-	if (snapshot->number == ch->base.number)
-		return false;
-	if (at + 1 == own->n || is_referenced(table_of(ch)->metadata, snapshot->id))
-		return false;
-	/* A query may have begun on it just before its successor, however old it was then. */
-	int64_t replaced_ms = own->v[at + 1].time_ms, now_ms = channel_wall_ms(ch);
-
-	/* The successor may have a wrong time, and stay for another engine. */
-	for (size_t later = at + 2; later < own->n && replaced_ms > now_ms; later++)
-		replaced_ms = own->v[later].time_ms;
-	/* After one commit by a clock that was ahead, all later ones have that time, and none would ever expire. */
-	if (replaced_ms > now_ms)
-		replaced_ms = now_ms - (int64_t)(own->n - at - 2) * ch->settings->freshness_ms;
-	return replaced_ms < now_ms - ch->settings->snapshot_retention_ms;
-}
-
-/* Only the snapshot tells which delivery has won its number, so this comes before its expiry. */
-static int remove_losing_data(struct channel *ch, const struct own_snapshot *winner)
-{
-	struct buckets *buckets = ch->ports.buckets;
-	char prefix[OBJECT_URL_BYTES], listed[OBJECT_URL_BYTES + 24], delivery[DELIVERY_BYTES];
-	bool may_have_more = true;
-	int err = OK;
-
-	table_make_prefix(ch, TABLE_DATA, prefix);
-	(void)snprintf(listed, sizeof listed, "%s" TABLE_NUMBER_FORMAT "-", prefix,
-		       (long long)winner->number + mutant(REMOVES_LIVE_DATA));
-	while (err == OK && may_have_more) {
-		json_t *urls = json_array();
-		size_t removed = 0;
-		int64_t number;
-
-		err = buckets->calls->list(buckets, listed, urls, ch->why);
-		for (size_t i = 0; err == OK && i < json_array_size(urls); i++) {
-			const char *url = json_string_value(json_array_get(urls, i));
-
-			if (!parse_name(url, prefix, &number, delivery) || strcmp(delivery, winner->delivery) == 0)
-				continue;
-			/* A store that ignores the prefix of a listing must not cost another commit its files. */
-			if (!str_has_prefix(str_of(url), str_of(listed)))
-				continue;
-			err = buckets->calls->remove(buckets, url, ch->why);
-			removed++;
-		}
-		may_have_more = removed > 0 && json_array_size(urls) >= OBJECTS_LISTED_MAX;
-		json_decref(urls);
-	}
-	return err;
-}
-
-static int remove_snapshots(struct channel *ch, json_t *ids)
-{
-	json_t *request = table_begin_request(ch, true), *metadata = NULL;
-
-	table_add_update(request, json_pack("{ss sO}", "action", "remove-snapshots", "snapshot-ids", ids));
-	int err = ch->ports.catalog->calls->commit(ch->ports.catalog, request, &metadata, ch->why);
-
-	json_decref(request);
-	/* Someone else has committed. That is no failure, and the next round sees it. */
-	if (err == E_CONFLICT)
-		return OK;
-	return err == OK ? table_adopt(ch, metadata) : err;
-}
-
-/*
- * An engine's expiry removes the files that are live in the snapshots which it expires. Without the snapshot before its
- * rewrite, Spark would never remove the files that it has replaced.
- */
-static bool precedes_rewrite(const json_t *metadata, int64_t id)
-{
-	const json_t *snapshots = json_object_get(metadata, "snapshots");
-
-	for (size_t i = 0; i < json_array_size(snapshots); i++) {
-		const json_t *child = json_array_get(snapshots, i);
-
-		if (metadata_get_number(child, "parent-snapshot-id", NO_SNAPSHOT) == id &&
-		    !str_is(json_member_str(json_object_get(child, "summary"), "operation"), "append"))
-			return true;
-	}
-	return false;
-}
-
-static int expire_snapshots(struct channel *ch)
-{
-	struct table *table = table_of(ch);
-	struct own_snapshots own = list_own_snapshots(ch);
-	json_t *ids = json_array(), *kept_lists = json_object();
-	int err = OK;
-
-	for (size_t i = 0; err == OK && i < own.n && json_array_size(ids) < EXPIRED_AT_ONCE; i++) {
-		if (!has_expired(ch, &own, i) || channel_is_stopping(ch))
-			continue;
-		const char *list = get_list_url(table->metadata, own.v[i].id);
-
-		if (!json_object_get(table->kept_lists, list))
-			err = remove_losing_data(ch, &own.v[i]);
-		if (!precedes_rewrite(table->metadata, own.v[i].id))
-			json_array_append_new(ids, json_integer(own.v[i].id));
-		else if (err == OK)
-			json_object_set_new(kept_lists, list, json_true());
-	}
-	json_decref(table->kept_lists);
-	table->kept_lists = kept_lists;
-	if (err == OK && json_array_size(ids) > 0)
-		err = remove_snapshots(ch, ids);
-	json_decref(ids);
-	mem_free(own.v);
-	return err;
-}
-
-/* ---- manifests and lists ---- */
-
-/* The channel's manifests in a list, as the keys of a new object. A list never changes, so it is read once. */
-static int read_own_manifests(struct channel *ch, const char *list_url, json_t **ret)
+/* Notes the manifests of the channel that a snapshot has, unless `seen` has them, which it has afterwards. */
+static int note_manifests(struct channel *ch, const json_t *snapshot, json_t *seen, json_t *ret_files)
 {
 	struct manifest_list list = { 0 };
 	char prefix[OBJECT_URL_BYTES];
+	int err = table_read_list(ch, json_member_str(snapshot, "manifest-list").p, &list);
 
-	*ret = json_incref(json_object_get(table_of(ch)->listed_manifests, list_url));
-	if (*ret)
-		return OK;
-	int err = table_read_list(ch, list_url, &list);
-
-	if (err == OK)
-		*ret = json_object();
 	table_make_prefix(ch, TABLE_MANIFEST, prefix);
 	for (size_t i = 0; err == OK && i < list.n; i++) {
-		/* By the name alone, since another engine may write s3a:// where the channel has s3://. */
-		const char *name = strrchr(list.v[i].path, '/');
+		const char *url = list.v[i].path;
 
-		if (name && str_has_prefix(str_of(name), str_of(strrchr(prefix, '/'))))
-			json_object_set_new(*ret, name, json_true());
+		if (!str_has_prefix(str_of(url), str_of(prefix)) || json_object_get(seen, url))
+			continue;
+		json_object_set_new(seen, url, json_true());
+		if (ret_files)
+			json_array_append_new(ret_files,
+					      json_pack("[sO]", url, json_object_get(snapshot, "snapshot-id")));
 	}
 	manifest_list_release(&list);
 	return err;
 }
 
 /*
- * A snapshot has the manifests of its parent, or fewer, and its own new ones. So a manifest whose snapshot has gone is
- * alive only if some snapshot without a parent has it.
+ * Appends [URL, snapshot id] for each file that only the expired snapshots have. Each of them has passed its manifests
+ * on to its one successor, or has merged them. So a manifest that the survivor lacks is in no later snapshot either.
  */
-static int find_live_manifests(struct channel *ch, json_t *live)
+static int find_freed(struct channel *ch, const json_t *expired, const json_t *survivor, json_t *ret_files)
+{
+	json_t *seen = json_object();
+	int err = mutant(FREES_LIVE_MANIFESTS) ? OK : note_manifests(ch, survivor, seen, NULL);
+
+	for (size_t i = json_array_size(expired); err == OK && i-- > 0;) {
+		const json_t *snapshot = json_array_get(expired, i);
+
+		err = channel_is_stopping(ch) ? E_CLOSED : note_manifests(ch, snapshot, seen, ret_files);
+		json_array_append_new(ret_files, json_pack("[OO]", json_object_get(snapshot, "manifest-list"),
+							   json_object_get(snapshot, "snapshot-id")));
+	}
+	json_decref(seen);
+	return err;
+}
+
+/* An engine that has loaded the table before the expiry may still be reading them, so they stay for a while. */
+static void schedule_removal(struct channel *ch, const json_t *files)
 {
 	struct table *table = table_of(ch);
-	const json_t *snapshots = json_object_get(table->metadata, "snapshots");
-	json_t *read = json_object();
-	int err = OK;
+	int64_t due_ms = channel_now_ms(ch) + (mutant(REMOVES_AT_ONCE) ? 0 : ch->settings->removal_delay_ms);
 
-	for (size_t i = 0; err == OK && i < json_array_size(snapshots); i++) {
+	for (size_t i = 0; i < json_array_size(files) && table->freed_n < FREED_MAX; i++) {
+		const char *url;
+		json_int_t id;
+
+		if (json_unpack(json_array_get(files, i), "[sI]", &url, &id) == 0)
+			vector_push(table->freed, table->freed_n, table->freed_capacity,
+				    (struct freed_file){ mem_strdup(url, strlen(url)), id, due_ms });
+	}
+}
+
+/* An engine may have committed on a branch of an expired snapshot at the same time, and so have its manifests. */
+static bool has_other_successor(const json_t *metadata, const json_t *expired, const json_t *survivor)
+{
+	const json_t *snapshots = json_object_get(metadata, "snapshots");
+	int64_t survivor_id = metadata_get_number(survivor, "snapshot-id", NO_SNAPSHOT);
+	json_t *index = metadata_index_snapshots(expired);
+	bool is_found = false;
+
+	for (size_t i = 0; i < json_array_size(snapshots); i++) {
 		const json_t *snapshot = json_array_get(snapshots, i);
-		int64_t parent = metadata_get_number(snapshot, "parent-snapshot-id", NO_SNAPSHOT);
-		const char *url = json_member_str(snapshot, "manifest-list").p;
-		json_t *manifests;
 
-		if (!url)
+		if (metadata_get_number(snapshot, "snapshot-id", NO_SNAPSHOT) == survivor_id)
 			continue;
-		if (json_object_get(table->kept_lists, url))
-			json_object_set_new(live, strrchr(url, '/'), json_true());
-		else if (metadata_find_snapshot(table->metadata, parent))
-			continue;
-		if (mutant(READS_ONE_LIST) && i > 0)
-			break;
-		err = read_own_manifests(ch, url, &manifests);
-		if (err == OK) {
-			json_object_update(live, manifests);
-			json_object_set_new(read, url, manifests);
-		}
+		if (metadata_index_get(index, metadata_get_number(snapshot, "parent-snapshot-id", NO_SNAPSHOT)))
+			is_found = true;
 	}
-	json_decref(table->listed_manifests);
-	table->listed_manifests = read;
+	json_decref(index);
+	return is_found;
+}
+
+static int commit_expiry(struct channel *ch, const json_t *expired)
+{
+	json_t *request = table_begin_request(ch, true), *metadata = NULL;
+
+	/* One update for each, because catalogs of Iceberg 1.8 and earlier refuse an update with several ids. */
+	for (size_t i = 0; i < json_array_size(expired); i++)
+		table_add_update(request, json_pack("{ss s[O]}", "action", "remove-snapshots", "snapshot-ids",
+						    json_object_get(json_array_get(expired, i), "snapshot-id")));
+	int err = ch->ports.catalog->calls->commit(ch->ports.catalog, request, &metadata, ch->why);
+
+	json_decref(request);
+	return err == OK ? table_adopt(ch, metadata) : err;
+}
+
+/* The caller holds a reference to the survivor, which outlives the metadata. */
+static int expire(struct channel *ch, const json_t *expired, const json_t *survivor)
+{
+	if (json_array_size(expired) == 0 || !json_member_str(survivor, "manifest-list").p)
+		return OK;
+	json_t *files = json_array();
+	int err = find_freed(ch, expired, survivor, files);
+
+	if (err == OK)
+		err = commit_expiry(ch, expired);
+	/* Without the catalog's confirmation, the expiry may have been another engine's, which then needs the files. */
+	if (err == OK && !has_other_successor(table_of(ch)->metadata, expired, survivor))
+		schedule_removal(ch, files);
+	json_decref(files);
+	/* Someone else has committed, or has expired these snapshots. That is no failure; the next round sees it. */
+	return err == E_CONFLICT || err == E_NOENT || err == E_CLOSED ? OK : err;
+}
+
+static int expire_snapshots(struct channel *ch)
+{
+	const struct channel_settings *settings = ch->settings;
+	char prefix[OBJECT_URL_BYTES];
+
+	table_make_prefix(ch, TABLE_LIST, prefix);
+	struct expiry_rules rules = { prefix, channel_wall_ms(ch), settings->snapshot_retention_ms,
+				      settings->freshness_ms, EXPIRED_AT_ONCE };
+	json_t *run = expiry_find_run(table_of(ch)->metadata, &rules);
+	json_t *survivor = json_incref(json_array_get(run, json_array_size(run) - 1));
+
+	json_array_remove(run, json_array_size(run) - 1);
+	int err = expire(ch, run, survivor);
+
+	json_decref(survivor);
+	json_decref(run);
+	if (err != OK)
+		return err;
+	run = expiry_find_old_letters(table_of(ch)->metadata, &rules);
+	survivor = json_deep_copy(letters_tag_find_snapshot(ch));
+	err = expire(ch, run, survivor);
+	json_decref(survivor);
+	json_decref(run);
 	return err;
 }
 
-static int remove_dead_files(struct channel *ch, enum table_file kind, const struct own_snapshots *own,
-			     const json_t *live)
+/* ---- warnings ---- */
+
+static void warn_of_holes(struct channel *ch)
 {
-	struct buckets *buckets = ch->ports.buckets;
-	char prefix[OBJECT_URL_BYTES], delivery[DELIVERY_BYTES];
-	json_t *urls = json_array();
-	int64_t number;
+	size_t n = expiry_count_detached(table_of(ch)->metadata);
 
-	table_make_prefix(ch, kind, prefix);
-	int err = buckets->calls->list(buckets, prefix, urls, ch->why);
-
-	for (size_t i = 0; err == OK && i < json_array_size(urls) && !channel_is_stopping(ch); i++) {
-		const char *url = json_string_value(json_array_get(urls, i));
-
-		if (!parse_name(url, prefix, &number, delivery) || has_number(own, number))
-			continue;
-		/* A higher number may belong to a delivery under way, or to a commit not yet seen here. */
-		if (number > ch->last_number && !mutant(REMOVES_NEXT_MANIFESTS))
-			continue;
-		if (!json_object_get(live, strrchr(url, '/')))
-			err = buckets->calls->remove(buckets, url, ch->why);
-	}
-	json_decref(urls);
-	return err;
+	if (n == 0)
+		status_clear(ch, CONCERN_HOLES);
+	else
+		(void)status_refuse(ch, CONCERN_HOLES, CHANNEL_SNAPSHOTS_DETACHED,
+				    "the table's history has a hole, with %zu snapshots behind it. An expiry by "
+				    "Trino, or by Iceberg before 1.10, may delete rows",
+				    n);
 }
 
-/* Their lists count as live files instead, so that the other files of their numbers are removed now. */
-static void drop_kept_snapshots(const struct table *table, struct own_snapshots *own)
+static void warn_of_size(struct channel *ch)
 {
-	size_t n = 0;
+	const json_t *metadata = table_of(ch)->metadata;
+	size_t bytes = json_dumpb(metadata, NULL, 0, JSON_COMPACT);
 
-	for (size_t i = 0; i < own->n; i++)
-		if (!json_object_get(table->kept_lists, get_list_url(table->metadata, own->v[i].id)))
-			own->v[n++] = own->v[i];
-	own->n = n;
+	if (bytes < METADATA_BYTES_WARNED)
+		status_clear(ch, CONCERN_METADATA);
+	else
+		(void)status_refuse(ch, CONCERN_METADATA, CHANNEL_METADATA_LARGE,
+				    "the table's metadata has %zu MiB, with %zu snapshots", bytes >> 20,
+				    json_array_size(json_object_get(metadata, "snapshots")));
 }
 
 /* Other tables share the files of such a table, or other branches of a catalog such as Nessie do. */
@@ -319,23 +234,20 @@ static bool forbids_removal(const json_t *metadata)
 
 int table_maintain(struct channel *ch)
 {
-	if (!ch->settings->maintains_table || forbids_removal(table_of(ch)->metadata))
-		return OK;
-	int err = expire_snapshots(ch);
-	struct own_snapshots own = list_own_snapshots(ch);
-	json_t *live = json_object();
+	struct table *table = table_of(ch);
+	int err = OK;
 
-	drop_kept_snapshots(table_of(ch), &own);
-	/* Until a snapshot of the channel has expired, every number has its snapshot, and nothing can be dead. */
-	bool may_have_dead = (int64_t)own.n < ch->last_number;
-
-	if (err == OK && may_have_dead)
-		err = find_live_manifests(ch, live);
-	if (err == OK && may_have_dead)
-		err = remove_dead_files(ch, TABLE_LIST, &own, live);
-	if (err == OK && may_have_dead)
-		err = remove_dead_files(ch, TABLE_MANIFEST, &own, live);
-	json_decref(live);
-	mem_free(own.v);
-	return err;
+	if (ch->settings->maintains_table && !forbids_removal(table->metadata)) {
+		err = expire_snapshots(ch);
+		if (err == OK)
+			err = remove_freed(ch);
+	} else {
+		table_forget_freed(table);
+	}
+	if (err != OK)
+		(void)status_fail(ch, CONCERN_MAINTENANCE, CHANNEL_MAINTENANCE_FAILING);
+	warn_of_holes(ch);
+	warn_of_size(ch);
+	letters_tag_check(ch);
+	return err == OK ? OK : E_AGAIN;
 }

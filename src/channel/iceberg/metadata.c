@@ -4,12 +4,15 @@
 #include <stdio.h>
 
 #include "auth/json.h"
-#include "base/mutant.h"
+#include "base/conf.h"
 #include "base/strings.h"
+
+#define KEY_PREFIX "moldau.channel."
+#define ID_BYTES 24
 
 void metadata_make_key(const char *channel, char ret[PROGRESS_KEY_BYTES])
 {
-	(void)snprintf(ret, PROGRESS_KEY_BYTES, "moldau.channel.%s", channel);
+	(void)snprintf(ret, PROGRESS_KEY_BYTES, KEY_PREFIX "%s", channel);
 }
 
 int64_t metadata_get_number(const json_t *object, const char *name, int64_t fallback)
@@ -62,6 +65,137 @@ struct str metadata_get_progress(const json_t *snapshot, const char *key)
 	return json_member_str(json_object_get(snapshot, "summary"), key);
 }
 
+bool metadata_has_row_ids(const json_t *table)
+{
+	return metadata_get_number(table, "format-version", 0) >= 3;
+}
+
+int64_t metadata_count_rows(const json_t *snapshot)
+{
+	struct str text = json_member_str(json_object_get(snapshot, "summary"), "total-records");
+	int64_t rows = 0;
+
+	if (snapshot && (text.len <= 0 || !conf_parse_int(text, &rows)))
+		return -1;
+	return rows;
+}
+
+bool metadata_has_rows_with_column(const json_t *table, const char *name)
+{
+	const json_t *current = metadata_find_snapshot(table, metadata_get_current_id(table));
+	int64_t schema_id = metadata_get_number(current, "schema-id", -1);
+	const json_t *fields = json_object_get(find_by_id(json_object_get(table, "schemas"), "schema-id", schema_id),
+					       "fields");
+
+	for (size_t i = 0; i < json_array_size(fields); i++)
+		if (str_is(json_member_str(json_array_get(fields, i), "name"), name))
+			return true;
+	return false;
+}
+
+/* ---- channels ---- */
+
+void metadata_find_progress_name(const json_t *table, const char *channel, char ret[CHANNEL_NAME_MAX + 1])
+{
+	char key[PROGRESS_KEY_BYTES];
+
+	metadata_make_key(channel, key);
+	if (!progress_read_link(json_member_str(json_object_get(table, "properties"), key), ret))
+		(void)snprintf(ret, CHANNEL_NAME_MAX + 1, "%s", channel);
+}
+
+json_t *metadata_list_channels(const json_t *table)
+{
+	json_t *names = json_array(), *value;
+	char continued[CHANNEL_NAME_MAX + 1];
+	const char *key;
+
+	json_object_foreach(json_object_get(table, "properties"), key, value) {
+		struct str name = str_of(key);
+
+		if (!str_skip_prefix(&name, KEY_PREFIX) || !channel_is_name(name.p) || !json_is_string(value))
+			continue;
+		if (!progress_read_link(str_of(json_string_value(value)), continued))
+			json_array_append_new(names, json_string(name.p));
+	}
+	return names;
+}
+
+/* ---- the history ---- */
+
+void metadata_index_put(json_t *index, int64_t id, json_t *value)
+{
+	char key[ID_BYTES];
+
+	(void)snprintf(key, sizeof key, "%lld", (long long)id);
+	if (id != NO_SNAPSHOT)
+		json_object_set(index, key, value);
+}
+
+json_t *metadata_index_get(const json_t *index, int64_t id)
+{
+	char key[ID_BYTES];
+
+	(void)snprintf(key, sizeof key, "%lld", (long long)id);
+	return json_object_get(index, key);
+}
+
+json_t *metadata_index_snapshots(const json_t *snapshots)
+{
+	json_t *index = json_object();
+
+	for (size_t i = 0; i < json_array_size(snapshots); i++) {
+		json_t *snapshot = json_array_get(snapshots, i);
+
+		metadata_index_put(index, metadata_get_number(snapshot, "snapshot-id", NO_SNAPSHOT), snapshot);
+	}
+	return index;
+}
+
+json_t *metadata_list_history(const json_t *table)
+{
+	json_t *index = metadata_index_snapshots(json_object_get(table, "snapshots")), *history = json_array();
+	json_t *snapshot = metadata_index_get(index, metadata_get_current_id(table));
+
+	/* The count ends a cycle. */
+	while (snapshot && json_array_size(history) < json_object_size(index)) {
+		json_array_append(history, snapshot);
+		snapshot = metadata_index_get(index, metadata_get_number(snapshot, "parent-snapshot-id", NO_SNAPSHOT));
+	}
+	json_decref(index);
+	return history;
+}
+
+const json_t *metadata_find_ancestor_with(const json_t *table, const char *key)
+{
+	const json_t *snapshot = metadata_find_snapshot(table, metadata_get_current_id(table));
+
+	/* This is the case at nearly every commit, and needs no index. */
+	if (metadata_get_progress(snapshot, key).len >= 0)
+		return snapshot;
+	json_t *history = metadata_list_history(table);
+
+	for (size_t i = 1; i < json_array_size(history) && metadata_get_progress(snapshot, key).len < 0; i++)
+		snapshot = json_array_get(history, i);
+	json_decref(history);
+	return snapshot;
+}
+
+bool metadata_has_sink_commits(const json_t *table)
+{
+	json_t *history = metadata_list_history(table), *value;
+	bool is_found = false;
+	const char *key;
+
+	for (size_t i = 0; i < json_array_size(history); i++)
+		json_object_foreach(json_object_get(json_array_get(history, i), "summary"), key, value)
+			is_found |= str_has_prefix(str_of(key), STR(METADATA_SINK_PREFIX));
+	json_decref(history);
+	return is_found;
+}
+
+/* ---- checks ---- */
+
 static bool refuse(char *why, const char *reason)
 {
 	(void)snprintf(why, CHANNEL_WHY_BYTES, "%s", reason);
@@ -104,13 +238,21 @@ bool metadata_check(const json_t *table, char *why)
 	int64_t current = metadata_get_current_id(table);
 	int64_t sequence = metadata_get_number(table, "last-sequence-number", 0);
 
-	if (format != 2) {
+	if (format != 2 && format != 3) {
 		(void)snprintf(why, CHANNEL_WHY_BYTES,
-			       "the table has format version %lld, and channels write version 2", (long long)format);
+			       "the table has format version %lld, and channels write versions 2 and 3",
+			       (long long)format);
 		return false;
 	}
 	if (json_member_str(table, "table-uuid").len <= 0 || sequence < 0 || sequence > INT64_MAX / 2)
 		return refuse(why, "the catalog has sent the table without a valid UUID or sequence number");
+	int64_t next_row_id = metadata_get_number(table, "next-row-id", -1);
+
+	if (format == 3 && (next_row_id < 0 || next_row_id > INT64_MAX / 4))
+		return refuse(why, "the catalog has sent a table of format 3 without a valid next-row-id");
+	/* The channel's files would be the only ones that anyone with the bucket's key can read. */
+	if (json_object_get(json_object_get(table, "properties"), "encryption.key-id"))
+		return refuse(why, "the table is encrypted by Iceberg, and channels do not encrypt their files");
 	/* A commit without its parent's manifests would empty the table. */
 	if (current != NO_SNAPSHOT && json_member_str(metadata_find_snapshot(table, current), "manifest-list").len <= 0)
 		return refuse(why, "the table's current snapshot has no manifest list");
@@ -142,61 +284,5 @@ bool metadata_read_partitioning(const json_t *table, enum time_partition *ret, i
 		return refuse(why, "the catalog has sent a partition field without a name or an id");
 	*ret = str_is(transform, "hour") ? PARTITION_BY_HOUR : PARTITION_BY_DAY;
 	*ret_column_id = (int32_t)metadata_get_number(column, "id", 0);
-	return true;
-}
-
-/* The newest ancestor of the current snapshot that has the channel's progress, or else the oldest ancestor. */
-static const json_t *follow_ancestors(const json_t *table, const char *key)
-{
-	const json_t *snapshot = metadata_find_snapshot(table, metadata_get_current_id(table));
-
-	/* The count ends a cycle. */
-	for (size_t left = json_array_size(json_object_get(table, "snapshots")); snapshot && left > 0; left--) {
-		const json_t *parent =
-			metadata_find_snapshot(table, metadata_get_number(snapshot, "parent-snapshot-id", NO_SNAPSHOT));
-
-		if (metadata_get_progress(snapshot, key).len >= 0 || !parent)
-			break;
-		snapshot = parent;
-	}
-	return snapshot;
-}
-
-/* Whether the table descends from the channel's last commit, although the snapshots between them have expired. */
-static bool descends_from(const json_t *table, const json_t *oldest, const struct progress *last)
-{
-	/* It was rolled back to before the channel's first commit. */
-	if (metadata_get_number(oldest, "sequence-number", 0) <= last->snapshot_sequence)
-		return false;
-	if (metadata_get_number(oldest, "parent-snapshot-id", NO_SNAPSHOT) != NO_SNAPSHOT)
-		return true;
-	/* Some catalogs forget an expired parent. But if the commit is still there, the table was replaced. */
-	return metadata_find_snapshot(table, last->snapshot_id) == NULL;
-}
-
-bool metadata_find_progress(const json_t *table, const char *key, struct stored *ret, char *why)
-{
-	struct str property = json_member_str(json_object_get(table, "properties"), key);
-	const json_t *ancestor = follow_ancestors(table, key);
-	struct str summary = metadata_get_progress(ancestor, key);
-	struct progress last = { 0 };
-
-	if (mutant(HAS_NO_PROPERTY))
-		property = STR_NULL;
-	if (property.len >= 0 && !progress_read(property, &last, why))
-		return false;
-	ret->last_number = last.number;
-	if (summary.len >= 0 && !(mutant(IGNORES_ROLLBACK) && last.number > 0)) {
-		progress_release(&last);
-		if (!progress_read(summary, &ret->progress, why))
-			return false;
-		if (ret->progress.number > ret->last_number)	/* someone has removed the property */
-			ret->last_number = ret->progress.number;
-	} else if (last.number > 0 && (descends_from(table, ancestor, &last) || mutant(IGNORES_ROLLBACK))) {
-		ret->progress = last;
-	} else {
-		memcpy(ret->lost_series, last.series, sizeof ret->lost_series);
-		progress_release(&last);
-	}
 	return true;
 }

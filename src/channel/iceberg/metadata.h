@@ -6,6 +6,8 @@
 
 #define NO_SNAPSHOT (-1)
 #define PROGRESS_KEY_BYTES (CHANNEL_NAME_MAX + 32)
+#define METADATA_LETTERS_KEY "moldau.dead-letters"	/* in the summary of a snapshot of letters_tag.c */
+#define METADATA_SINK_PREFIX "kafka.connect.offsets."	/* likewise, of Iceberg's sink for Kafka Connect */
 
 /* The name under which a channel's progress is in summaries and in the table's properties. */
 void metadata_make_key(const char *channel, char ret[PROGRESS_KEY_BYTES]);
@@ -19,12 +21,32 @@ json_t *metadata_get_spec(const json_t *table);
 int64_t metadata_get_current_id(const json_t *table);
 /* The channel's progress in a snapshot's summary; null if another has made the snapshot. */
 struct str metadata_get_progress(const json_t *snapshot, const char *key);
+/* The newest ancestor of the current snapshot whose summary has this key, or else the oldest ancestor. */
+const json_t *metadata_find_ancestor_with(const json_t *table, const char *key);
+
+/* The name under which a channel's progress is stored: its own, or that of the channel which it continues. */
+void metadata_find_progress_name(const json_t *table, const char *channel, char ret[CHANNEL_NAME_MAX + 1]);
+/* A new array of the names under which the table has a progress. */
+json_t *metadata_list_channels(const json_t *table);
+/* A new array of the current snapshot and its ancestors, newest first. */
+json_t *metadata_list_history(const json_t *table);
+
+/* An index is a new object whose keys are the ids of snapshots. */
+json_t *metadata_index_snapshots(const json_t *snapshots);
+void metadata_index_put(json_t *index, int64_t id, json_t *value);
+json_t *metadata_index_get(const json_t *index, int64_t id);
+
+/* Whether the table has format 3, in which each row has an id. */
+bool metadata_has_row_ids(const json_t *table);
+/* 0 without a snapshot; -1: its summary does not say. */
+int64_t metadata_count_rows(const json_t *snapshot);
+bool metadata_has_sink_commits(const json_t *table);
+/* Whether the current snapshot was written when the table had a column of this name. */
+bool metadata_has_rows_with_column(const json_t *table, const char *name);
 
 /* These fail with a reason in why (CHANNEL_WHY_BYTES). */
 /* Whether a channel can append to it. The functions below, and the others' results, rely on that. */
 bool metadata_check(const json_t *table, char *why);
 bool metadata_read_partitioning(const json_t *table, enum time_partition *ret, int32_t *ret_column_id, char *why);
-/* *ret starts zeroed. */
-bool metadata_find_progress(const json_t *table, const char *key, struct stored *ret, char *why);
 
 #endif

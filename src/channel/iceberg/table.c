@@ -9,7 +9,6 @@
 #include "base/strings.h"
 #include "channel/iceberg/metadata.h"
 
-/* With one more group of records, all files of a delivery still fit into one listing of the bucket. */
 #define FILES_MAX 400
 #define FIRST_PARTITION_FIELD_ID 1000
 
@@ -32,6 +31,10 @@ int table_adopt(struct channel *ch, json_t *metadata)
 		location.len--;
 	(void)snprintf(table->destination.location, sizeof table->destination.location, "%.*s", (int)location.len,
 		       location.p);
+	metadata_find_progress_name(metadata, ch->settings->name, table->destination.progress_name);
+	/* A table of the same name may be a copy that has the files which the earlier one had given up. */
+	if (!json_equal(json_object_get(table->metadata, "table-uuid"), json_object_get(metadata, "table-uuid")))
+		table_forget_freed(table);
 	json_decref(table->metadata);
 	table->metadata = metadata;
 	return OK;
@@ -40,29 +43,28 @@ int table_adopt(struct channel *ch, json_t *metadata)
 static int load_table(struct channel *ch, bool adopts, struct stored *ret)
 {
 	struct table *table = table_of(ch);
-	char key[PROGRESS_KEY_BYTES];
 	json_t *metadata = NULL;
 	int err = ch->ports.catalog->calls->load(ch->ports.catalog, &metadata, ch->why);
 
 	if (err != OK && err != E_NOENT)
 		return status_fail_port(ch, CONCERN_LOAD, CHANNEL_CATALOG_UNAVAILABLE, err);
-	status_clear(ch, CONCERN_LOAD);
 	if (err == E_NOENT) {
+		status_clear(ch, CONCERN_LOAD);
 		if (adopts) {
 			json_decref(table->metadata);
 			table->metadata = NULL;
 		}
 		return OK;
 	}
-	metadata_make_key(ch->settings->name, key);
-	if (!metadata_check(metadata, ch->why) || !metadata_find_progress(metadata, key, ret, ch->why)) {
-		json_decref(metadata);
-		return refuse_table(ch);
-	}
-	if (adopts)
+	err = metadata_check(metadata, ch->why) ? table_find_progress(ch, metadata, ret) : E_BAD;
+	if (err == OK || err == E_BAD)
+		status_clear(ch, CONCERN_LOAD);
+	if (err == OK && adopts)
 		return table_adopt(ch, metadata);
 	json_decref(metadata);
-	return OK;
+	if (err == E_BAD)
+		return refuse_table(ch);
+	return err == OK ? OK : status_fail_port(ch, CONCERN_LOAD, CHANNEL_STORE_UNAVAILABLE, err);
 }
 
 json_t *table_begin_request(const struct channel *ch, bool pins_snapshot)
@@ -234,7 +236,7 @@ static int change_columns(struct channel *ch, const struct table_columns *column
 		err = load_table(ch, true, &stored);
 		if (err == OK && (!table->metadata || !delivery_is_current(ch, &stored)))
 			err = E_CONFLICT;
-		progress_release(&stored.progress);
+		stored_release(&stored);
 		if (err == OK && json_equal(get_columns(table).fields, before) && get_columns(table).last_id == last_id)
 			err = E_AGAIN;
 		if (err == E_AGAIN && channel_back_off(ch, failures) != OK)
@@ -313,8 +315,8 @@ static void free_table(struct destination *destination)
 	json_decref(table->metadata);
 	json_decref(table->schema);
 	json_decref(table->spec);
-	json_decref(table->listed_manifests);
-	json_decref(table->kept_lists);
+	table_forget_freed(table);
+	mem_free(table->freed);
 	mem_free(table->files);
 	mem_free(table);
 }
@@ -323,7 +325,9 @@ struct destination *iceberg_destination_new(void)
 {
 	static const struct destination_calls calls = {
 		.load = load_table,
+		.inherit = table_inherit,
 		.prepare = create_table,
+		.check_takeover = table_check_sink,
 		.bind = bind_table,
 		.evolve = evolve_table,
 		.add_file = table_add_file,

@@ -6,17 +6,19 @@
 #include "lake/manifest.h"
 
 /*
- * The name of each of the channel's files tells its series, kind, number and delivery, so that the files of one number
- * can be listed, and an orphan can be told by its name (CHANNEL-5). Some table buckets take only names of the form
- * UUID-mDIGITS, so that is how they are arranged:
+ * The name of each of the channel's files tells its series, kind, number and delivery, so that the channel can tell its
+ * files from another engine's. Some table buckets take only names of the form UUID-mDIGITS, so that is how they are
+ * arranged:
  *
  *   SSSSSSSS-SSSS-SSSS-KKKK-NNNNNNNNNNNN-mDDDDDDDDDDDDDDDDDDDDI.EXTENSION     D is decimal, and I counts the files
  */
 enum table_file { TABLE_DATA, TABLE_MANIFEST, TABLE_LIST };
 
-#define TABLE_NUMBER_FORMAT "%012lld"
-#define TABLE_NUMBER_DIGITS 12
-#define TABLE_DELIVERY_DIGITS 20
+struct freed_file {			/* that only a snapshot had which this process has expired */
+	char *url;
+	int64_t snapshot_id;
+	int64_t due_ms;
+};
 
 struct table {
 	struct destination destination;
@@ -29,14 +31,18 @@ struct table {
 	size_t files_n, files_capacity;
 	unsigned names_used;		/* by those, and by its manifests and lists */
 
-	json_t *listed_manifests;	/* maintenance.c: the channel's manifests in some lists, by the list's URL */
-	json_t *kept_lists;		/* likewise, as keys: those of expired snapshots that another engine needs */
+	int64_t tag_retry_ms;		/* letters_tag.c: it does not list the dead letters before */
+
+	struct freed_file *freed;	/* maintenance.c: by ascending time */
+	size_t freed_n, freed_capacity;
 };
 
 static inline struct table *table_of(const struct channel *ch)
 {
 	return (struct table *)ch->destination;
 }
+
+/* ---- table.c ---- */
 
 struct destination *iceberg_destination_new(void);
 /* Takes over metadata that the catalog has sent. */
@@ -49,12 +55,75 @@ void table_make_prefix(const struct channel *ch, enum table_file kind, char ret[
 /* One attempt. Returns a port's error, or E_BAD for a damaged list, with ch->why. */
 int table_read_list(struct channel *ch, const char *url, struct manifest_list *list);
 
-/* append.c */
+/* ---- stored.c ---- */
+
+/* One attempt. *ret starts zeroed. Returns a bucket's error, or E_BAD for a damaged progress, with ch->why. */
+int table_find_progress(struct channel *ch, const json_t *metadata, struct stored *ret);
+/* The `inherit` of channel_in.h. */
+int table_inherit(struct channel *ch);
+
+/* ---- snapshot.c ---- */
+
+struct new_snapshot {			/* starts zeroed */
+	struct manifest_file added;	/* path NULL: it adds no files */
+	struct snapshot_identity identity;
+	char list_url[OBJECT_URL_BYTES];	/* "": no list has been uploaded */
+	int64_t assigned_row_ids;
+};
+
+/* For mem_free(). */
+char *table_make_url(struct channel *ch, enum table_file kind);
+/* Uploads the manifest of the files that it adds. */
+int snapshot_put_manifest(struct channel *ch, struct new_snapshot *snapshot, const struct data_file *files, size_t n);
+/* The identity of a snapshot that follows the metadata seen last, with this sequence number and a new id. */
+struct snapshot_identity snapshot_draw_identity(struct channel *ch, int64_t sequence, int64_t parent_id);
+/* Whether the list that it has uploaded serves for this identity too. */
+bool snapshot_has_list_for(const struct new_snapshot *snapshot, const struct snapshot_identity *identity);
+/*
+ * Uploads its list, with the manifests of the snapshot `base`, which may be NULL like the note. E_AGAIN: the list of
+ * `base` cannot be read, perhaps because that snapshot has expired since it was seen.
+ */
+int snapshot_put_list(struct channel *ch, struct new_snapshot *snapshot, const struct snapshot_identity *identity,
+		      const json_t *base, const char *note);
+/* The update that adds it to the table. It takes over the summary. */
+json_t *snapshot_format_update(const struct channel *ch, const struct new_snapshot *snapshot, int64_t time_ms,
+			       json_t *summary);
+void snapshot_release(struct new_snapshot *snapshot);
+
+/* ---- append.c ---- */
+
 int table_add_file(struct channel *ch, const struct finished_file *file);
 int table_commit(struct channel *ch);
 void table_end_delivery(struct channel *ch);
 
-/* maintenance.c */
+/* ---- letters_tag.c ---- */
+
+struct letters_tag {			/* the new state of the tag, for one commit; starts zeroed */
+	bool is_wanted;
+	bool extends_old;		/* otherwise its own manifest has all letters */
+	struct new_snapshot snapshot;
+};
+
+/* Before the first attempt of a commit: decides whether that moves the tag, and uploads the manifest. */
+int letters_tag_begin(struct channel *ch, struct letters_tag *tag);
+/* Before each attempt. Results as snapshot_put_list(). */
+int letters_tag_put_list(struct channel *ch, struct letters_tag *tag, int64_t sequence);
+void letters_tag_add_updates(const struct channel *ch, const struct letters_tag *tag, int64_t time_ms, json_t *request);
+/* After a commit that has succeeded. */
+void letters_tag_note_commit(struct channel *ch, const struct letters_tag *tag);
+/* Between deliveries: asks for a commit if the tag lacks letters, or reports that it cannot be moved. */
+void letters_tag_check(struct channel *ch);
+/* Borrowed; NULL: there is no tag. */
+const json_t *letters_tag_find_snapshot(const struct channel *ch);
+
+/* ---- maintenance.c ---- */
+
 int table_maintain(struct channel *ch);
+void table_forget_freed(struct table *table);
+
+/* ---- sink.c ---- */
+
+/* The `check_takeover` of channel_in.h. */
+int table_check_sink(struct channel *ch);
 
 #endif

@@ -13,7 +13,7 @@
 #include "os/crypto/crypto_os.h"
 #include "store/s3_response.h"
 
-#define LIST_MAX 1000
+#define LIST_PAGE_KEYS 1000
 #define LIST_PAGES_MAX 1000		/* a page may have few keys, or none, although more follow */
 #define RESPONSE_BYTES_MAX (8u << 20)	/* of all but an object */
 #define OPTION_BYTES_MAX 256
@@ -164,6 +164,8 @@ static int judge_refusal(struct remote_buckets *remote, const struct call *call,
 	s3_parse_failure(status, body->len > 0 ? str_of_bytes(bytes_of_buf(body)) : STR(""), &failure);
 	if (failure.credentials_stale)
 		storage_note_refusal(&remote->storage, &call->access.credentials);
+	if (failure.err == E_PERM)
+		storage_note_denial(&remote->storage);
 	/* S3 responds with 404 if the object whose ETag is to match does not exist. */
 	if (call->options.if_tag && (status == 409 || status == 412 || failure.err == E_NOENT))
 		return fail(call, E_CONFLICT, failure.text, NULL, why);
@@ -310,6 +312,7 @@ static int remove_object(struct buckets *buckets, const char *url, char *why)
 struct listing {
 	struct object_name prefix;
 	json_t *urls;
+	size_t limit;
 	bool has_stray_key;
 };
 
@@ -325,7 +328,7 @@ static void add_listed_key(void *ctx, struct str key)
 		return;
 	}
 	snprintf(url, sizeof url, "%s://%s/%.*s", listing->prefix.scheme, listing->prefix.bucket, key.len, key.p);
-	if (json_array_size(listing->urls) < LIST_MAX)
+	if (json_array_size(listing->urls) < listing->limit)
 		json_array_append_new(listing->urls, json_string(url));
 }
 
@@ -349,20 +352,20 @@ static int list_page(struct remote_buckets *remote, const char *prefix, struct l
 	return end_call(&call, err);
 }
 
-static int list_objects(struct buckets *buckets, const char *prefix, json_t *ret_urls, char *why)
+static int list_objects(struct buckets *buckets, const char *prefix, size_t limit, json_t *ret_urls, char *why)
 {
 	char continuation[S3_CONTINUATION_BYTES] = "";
-	struct listing listing = { .urls = NULL };
+	struct listing listing = { .limit = limit };
 	int err = OK;
 
 	if (!object_name_parse(prefix, &listing.prefix))
 		return remote_fail(why, E_IO, "cannot list %.200s: it is not s3://BUCKET/PREFIX", prefix);
 	listing.urls = json_array();
-	for (int page = 0; err == OK && json_array_size(listing.urls) < LIST_MAX; page++) {
+	for (size_t page = 0; err == OK && json_array_size(listing.urls) < limit; page++) {
 		err = list_page((struct remote_buckets *)buckets, prefix, &listing, continuation, why);
 		if (!continuation[0])
 			break;
-		if (page == LIST_PAGES_MAX)
+		if (page > LIST_PAGES_MAX + json_array_size(listing.urls) / LIST_PAGE_KEYS)
 			err = remote_fail(why, E_IO, "cannot list %.200s: the listing has no end", prefix);
 	}
 	if (err == OK)

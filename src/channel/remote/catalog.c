@@ -1,6 +1,7 @@
 /* catalog.c - the catalog of channel/ports.h, by Iceberg's REST API. */
 #include <stdio.h>
 
+#include "auth/json.h"
 #include "base/mem.h"
 #include "base/strings.h"
 #include "channel/remote/catalog_client.h"
@@ -10,11 +11,13 @@
 #define TABLE_NAME_BYTES_MAX 512
 #define SETTING_BYTES_MAX 1024
 #define NAMESPACE_SEPARATOR "%1F"
+#define HINT_LOCATION "Give the namespace a location, or the table one with --table-location (iceberg.location)."
 
 struct remote_catalog {
 	struct catalog port;		/* first member */
 	struct catalog_client client;
 	char warehouse[SETTING_BYTES_MAX + 1], prefix[SETTING_BYTES_MAX + 1];	/* each may be empty */
+	char location[SETTING_BYTES_MAX + 1];	/* of a new table; empty: the catalog chooses */
 	json_t *namespace, *name;	/* an array of its levels, and a string */
 	json_t *config;			/* NULL: it has yet to be fetched, and the paths are not set */
 	char namespaces_path[CATALOG_PATH_BYTES], namespace_path[CATALOG_PATH_BYTES];
@@ -186,37 +189,60 @@ static int create_namespace(struct remote_catalog *c, char *why)
 	return err == E_CONFLICT ? OK : err;
 }
 
-/* A principal may be allowed to create tables in a namespace that it may not look at. */
-static int ensure_namespace(struct remote_catalog *c, char *why)
+/*
+ * A principal may be allowed to create tables in a namespace that it may not look at. *ret_location is a new string,
+ * the table's place in the namespace's location, or NULL if that is not known.
+ */
+static int ensure_namespace(struct remote_catalog *c, json_t **ret_location, char *why)
 {
 	struct catalog_request request = { .verb = "load the namespace", .path = c->namespace_path };
 	json_t *response;
 	int err = send_request(c, &request, &response, why);
+	struct str location = json_member_str(json_object_get(response, "properties"), "location");
 
+	if (location.len > 0 && location.p[location.len - 1] == '/')
+		location.len--;
+	*ret_location = NULL;
+	if (location.len > 0)
+		*ret_location = json_sprintf("%.*s/%s", (int)location.len, location.p, json_string_value(c->name));
 	json_decref(response);
 	if (err == E_NOENT)
 		return create_namespace(c, why);
 	return err == E_IO ? E_IO : OK;
 }
 
+static int send_creation(struct remote_catalog *c, const json_t *body, char *why)
+{
+	struct catalog_request request = { .verb = "create the table", .path = c->tables_path, .body = body };
+	json_t *result;
+	int err = send_request(c, &request, &result, why);
+
+	json_decref(result);
+	return err;
+}
+
 static int create_table(struct catalog *catalog, const json_t *table, json_t **ret, char *why)
 {
 	struct remote_catalog *c = (struct remote_catalog *)catalog;
-	struct catalog_request request = { .verb = "create the table", .path = c->tables_path };
-	int err = ensure_namespace(c, why);
-	json_t *result;
+	json_t *body = json_deep_copy(table), *in_namespace;
+	int err = ensure_namespace(c, &in_namespace, why);
 
 	*ret = NULL;
-	if (err != OK)
-		return err;
-	json_t *body = json_deep_copy(table);
-
 	json_object_set(body, "name", c->name);
 	json_object_set_new(body, "stage-create", json_false());	/* S3 Tables requires the member */
-	request.body = body;
-	err = send_request(c, &request, &result, why);
+	if (c->location[0])
+		json_object_set_new(body, "location", json_string(c->location));
+	if (err == OK)
+		err = send_creation(c, body, why);
+	/* AWS Glue chooses no location. Other catalogs refuse any but their own, so the first request has none. */
+	if (err == E_BAD && !c->location[0] && in_namespace) {
+		json_object_set(body, "location", in_namespace);
+		err = send_creation(c, body, why);
+	} else if (err == E_BAD && !c->location[0] && strcasestr(why, "location")) {
+		(void)snprintf(why + strlen(why), CHANNEL_WHY_BYTES - strlen(why), ". " HINT_LOCATION);
+	}
+	json_decref(in_namespace);
 	json_decref(body);
-	json_decref(result);
 	/* Not all catalogs vend credentials in their response to the creation. */
 	return err == OK ? load_after_change(c, ret, why) : err;
 }
@@ -261,7 +287,12 @@ static int read_settings(struct remote_catalog *c, const struct properties *sett
 {
 	const char *warehouse = remote_setting(settings, "iceberg.warehouse");
 	const char *prefix = remote_setting(settings, "iceberg.prefix");
+	const char *location = remote_setting(settings, "iceberg.location");
+	struct object_name name;
 
+	if (location && (strlen(location) > SETTING_BYTES_MAX || !object_name_parse(location, &name) || !name.key[0]))
+		return remote_fail(why, E_BAD, "iceberg.location must be s3://BUCKET/PREFIX");
+	snprintf(c->location, sizeof c->location, "%s", location ? location : "");
 	if (!parse_table_name(c, remote_setting(settings, "iceberg.table")))
 		return remote_fail(why, E_BAD, "iceberg.table must be NAMESPACE.TABLE, of at most 512 bytes");
 	if (str_of(warehouse).len > SETTING_BYTES_MAX || str_of(prefix).len > SETTING_BYTES_MAX)
@@ -307,9 +338,18 @@ void catalog_free(struct catalog *catalog)
 bool remote_knows_setting(const char *name)
 {
 	static const char *const names[] = {
-		"iceberg.catalog.url", "iceberg.warehouse", "iceberg.ca.location", "iceberg.table", "iceberg.auth",
-		"iceberg.token", "iceberg.oauth.credential", "iceberg.oauth.url", "iceberg.oauth.scope",
-		"iceberg.signing.name", "iceberg.prefix",
+		"iceberg.catalog.url",
+		"iceberg.warehouse",
+		"iceberg.ca.location",
+		"iceberg.table",
+		"iceberg.auth",
+		"iceberg.token",
+		"iceberg.oauth.credential",
+		"iceberg.oauth.url",
+		"iceberg.oauth.scope",
+		"iceberg.signing.name",
+		"iceberg.prefix",
+		"iceberg.location",
 	};
 
 	for (size_t i = 0; i < sizeof names / sizeof *names; i++)

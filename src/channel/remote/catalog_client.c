@@ -16,6 +16,8 @@
 #define TOKEN_BYTES_MAX 65536
 #define TOKEN_LIFE_S 3600		/* unless the response states it */
 #define TOKEN_LIFE_S_MAX 86400
+#define ICEBERG_SCOPE "catalog"		/* the default of Iceberg's clients */
+#define POLARIS_SCOPE "PRINCIPAL_ROLE:ALL"	/* Polaris refuses that one; this means all of the principal's roles */
 #define SECOND_US UINT64_C(1000000)
 #define SHA256_BYTES 32
 #define HINT_REACH "Check iceberg.catalog.url, and that the catalog can be reached."
@@ -67,6 +69,17 @@ static void add_form_field(struct buf *form, const char *name, struct str value)
 	percent_encode(form, value.p, (size_t)value.len, "");
 }
 
+/* For mem_free(). */
+static char *add_scope(const struct buf *form, const char *scope)
+{
+	struct buf whole;
+
+	buf_init(&whole, INT32_MAX);
+	buf_put(&whole, form->p, form->len);
+	add_form_field(&whole, "&scope=", str_of(scope));
+	return finish_text(&whole);
+}
+
 /* A credential without a colon is the secret alone, as in Iceberg's own clients. */
 static int read_oauth(struct catalog_client *client, const struct properties *settings, char *why)
 {
@@ -91,8 +104,9 @@ static int read_oauth(struct catalog_client *client, const struct properties *se
 	if (strchr(credential, ':'))
 		add_form_field(&form, "&client_id=", str_next_field(&secret, ':'));
 	add_form_field(&form, "&client_secret=", secret);
-	add_form_field(&form, "&scope=", str_of(scope ? scope : "catalog"));
-	client->token_form = finish_text(&form);
+	client->token_form = add_scope(&form, scope ? scope : ICEBERG_SCOPE);
+	client->other_token_form = scope ? NULL : add_scope(&form, POLARIS_SCOPE);
+	buf_release(&form);
 	return OK;
 }
 
@@ -171,6 +185,7 @@ void catalog_client_release(struct catalog_client *client)
 	mem_free(client->signing_name);
 	mem_free(client->token_url);
 	mem_free(client->token_form);
+	mem_free(client->other_token_form);
 	mem_free(client->authorization);
 }
 
@@ -220,7 +235,7 @@ static uint64_t now_us(void)
 }
 
 /* A token is renewed halfway through its life. */
-static int fetch_token(struct catalog_client *client, char *why)
+static int fetch_token(struct catalog_client *client, bool *ret_is_scope_refused, char *why)
 {
 	const char *const headers[] = { "Content-Type: application/x-www-form-urlencoded", NULL };
 	struct exchange x = { .method = "POST", .url = client->token_url, .headers = headers,
@@ -229,6 +244,7 @@ static int fetch_token(struct catalog_client *client, char *why)
 	json_t *response = NULL;
 	int err = run_exchange(client, &x, &response, &refusal);
 
+	*ret_is_scope_refused = err != OK && strstr(refusal.text, "invalid_scope");
 	if (err != OK)
 		return remote_fail(why, err == E_PERM || err == E_BAD ? E_PERM : E_IO, "no token from %.150s: %s. %s",
 				   client->token_url, refusal.text, x.is_untrusted ? HINT_TRUST : HINT_OAUTH);
@@ -248,8 +264,16 @@ static int renew_token(struct catalog_client *client, char *why)
 {
 	if (client->auth != CATALOG_AUTH_OAUTH || (client->authorization && now_us() < client->renew_at_us))
 		return OK;
-	int err = fetch_token(client, why);
+	bool is_scope_refused = false;
+	int err = fetch_token(client, &is_scope_refused, why);
 
+	if (is_scope_refused && client->other_token_form) {
+		char *refused = client->token_form;
+
+		client->token_form = client->other_token_form;
+		client->other_token_form = refused;
+		err = fetch_token(client, &is_scope_refused, why);
+	}
 	return client->authorization ? OK : err;
 }
 
@@ -333,7 +357,7 @@ static int set_headers(struct catalog_client *client, struct attempt *a, char *w
 	if (a->request->body)
 		a->headers[n++] = "Content-Type: application/json";
 	/* A catalog that may not vend credentials refuses a request that asks for them. */
-	if (!s3_credentials_are_set(&client->storage->settings))
+	if (storage_wants_vended(client->storage))
 		a->headers[n++] = "X-Iceberg-Access-Delegation: vended-credentials";
 	a->headers[n++] = "Accept: application/json";
 	a->headers[n] = NULL;

@@ -11,6 +11,7 @@
 #include "store/s3_response.h"
 
 #define BROKER_PREFIX "rsm.config."
+#define FALLBACK_SETTING "iceberg.vended.fallback"
 #define SETTING_BYTES 128
 #define ACCOUNT_DIGITS 12
 #define SECOND_US UINT64_C(1000000)
@@ -64,7 +65,7 @@ static const struct conf_def *find_broker_setting(const char *name)
 bool storage_knows_setting(const char *name)
 {
 	return find_broker_setting(name) || strcmp(name, "s3.expected.owner") == 0 ||
-	       strcmp(name, "dead.letters.expected.owner") == 0;
+	       strcmp(name, "dead.letters.expected.owner") == 0 || strcmp(name, FALLBACK_SETTING) == 0;
 }
 
 static int read_service(const struct properties *settings, struct storage *storage, char *err)
@@ -113,6 +114,10 @@ static int read_settings(const struct properties *settings, struct storage *stor
 		storage_rename_settings(err);
 		return remote_fail(why, E_BAD, "%s", err);
 	}
+	const char *fallback = remote_setting(settings, FALLBACK_SETTING);
+
+	if (fallback && !conf_parse_bool(str_of(fallback), &storage->may_fall_back))
+		return remote_fail(why, E_BAD, FALLBACK_SETTING " must be true or false");
 	if (read_location(settings, "s3", storage->bucket, storage->owner, why) != OK)
 		return E_BAD;
 	if (read_location(settings, "dead.letters", storage->letters_bucket, storage->letters_owner, why) != OK)
@@ -168,6 +173,19 @@ void storage_set_vended(struct storage *storage, const struct vended *vended)
 	storage->renew_at_us = storage->vended_us + (uint64_t)wait_s * SECOND_US;
 }
 
+bool storage_wants_vended(const struct storage *storage)
+{
+	return storage->has_fallen_back || !s3_credentials_are_set(&storage->settings);
+}
+
+void storage_note_denial(struct storage *storage)
+{
+	if (!storage->may_fall_back || !storage->renew)
+		return;
+	storage->has_fallen_back = !storage->has_fallen_back;
+	storage->renew_at_us = 0;
+}
+
 /* While a renewal fails, the old ones are tried: the store knows best whether they have expired. */
 static int get_vended_credentials(struct storage *storage, struct s3_credentials *ret, char *why)
 {
@@ -184,9 +202,22 @@ static int get_vended_credentials(struct storage *storage, struct s3_credentials
 					"and its secret, or another source of moldau-channel(8).");
 }
 
+static int get_credentials(struct storage *storage, struct s3_credentials *ret, char *why)
+{
+	if (!storage->renew || !storage_wants_vended(storage))
+		return storage_get_own_credentials(storage, ret, why);
+	int err = get_vended_credentials(storage, ret, why);
+
+	if (err == OK || !storage->has_fallen_back)
+		return err;
+	/* The catalog has none, so what its user needs to see is why the store refuses the own key. */
+	storage->has_fallen_back = false;
+	return storage_get_own_credentials(storage, ret, why);
+}
+
 void storage_note_refusal(struct storage *storage, const struct s3_credentials *credentials)
 {
-	if (s3_credentials_are_set(&storage->settings))
+	if (!storage_wants_vended(storage))
 		(void)s3_credentials_refused(&storage->source, &storage->settings, NULL, credentials);
 	else
 		storage->renew_at_us = storage->vended_us + RETRY_US;
@@ -207,9 +238,7 @@ int storage_get_access(struct storage *storage, const char *bucket, struct bucke
 {
 	const struct store_settings *settings = &storage->settings;
 	const struct vended *vended = &storage->vended;
-	bool uses_vended = storage->renew && !s3_credentials_are_set(settings);
-	int err = uses_vended ? get_vended_credentials(storage, &ret->credentials, why) :
-				storage_get_own_credentials(storage, &ret->credentials, why);
+	int err = get_credentials(storage, &ret->credentials, why);
 
 	if (err != OK)
 		return err;

@@ -29,6 +29,8 @@ struct storage {
 	char bucket[BUCKET_NAME_BYTES], letters_bucket[BUCKET_NAME_BYTES];	/* empty: not set */
 	char owner[16], letters_owner[16];					/* likewise */
 
+	bool may_fall_back;		/* to the catalog's key, if the store refuses that of the settings */
+	bool has_fallen_back;
 	struct vended vended;
 	uint64_t vended_us, renew_at_us;	/* monotonic */
 	/* Loads the table, and so calls storage_set_vended(). NULL: there is no catalog. */
@@ -62,6 +64,10 @@ int storage_get_own_credentials(struct storage *storage, struct s3_credentials *
 int storage_get_access(struct storage *storage, const char *bucket, struct bucket_access *ret, char *why);
 /* A server has refused them, so they are renewed early. */
 void storage_note_refusal(struct storage *storage, const struct s3_credentials *credentials);
+/* A store has denied a request. With may_fall_back, the next one has the other key. */
+void storage_note_denial(struct storage *storage);
+/* Whether the key is the catalog's. */
+bool storage_wants_vended(const struct storage *storage);
 void storage_set_vended(struct storage *storage, const struct vended *vended);
 
 #endif

@@ -38,6 +38,7 @@ struct type {
 	enum logical_type logical;
 	int digits;			/* decimal places, of a decimal or of a second */
 	int64_t precision;
+	const char *connect_name;	/* may be NULL */
 };
 
 #define LOGICAL_DECIMAL_BYTES_MAX 128
@@ -51,6 +52,7 @@ static inline bool is_optional(const struct type *u)
 
 bool decode_avro(void *schema, struct conversion *c);
 bool encode_avro(void *schema, struct conversion *c);
+bool take_avro_variant(void *schema, struct conversion *c, uint32_t *ret);
 struct shape *describe_avro(void *schema, uint32_t variant, struct shaper *shaper);
 bool write_avro_row(void *schema, const struct shape *root, struct conversion *c);
 /* Removes one value from the input, and appends its JSON. */

@@ -31,6 +31,7 @@ void logical_annotate(struct type *type, const json_t *schema)
 	const char *name = json_string_value(json_object_get(schema, "logicalType"));
 	int64_t precision = 0, scale = 0;
 
+	type->connect_name = json_string_value(json_object_get(schema, "connect.name"));
 	(void)exact_json_get_integer(json_object_get(schema, "precision"), &precision);
 	(void)exact_json_get_integer(json_object_get(schema, "scale"), &scale);
 	for (size_t i = 0; name && i < sizeof times / sizeof times[0]; i++)

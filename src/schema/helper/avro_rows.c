@@ -163,13 +163,42 @@ static struct shape *add_type(struct shaper *shaper, struct shape *parent, const
 		shape->detail = type;
 		type = type->parts[type->n == 2 && type->parts[0]->kind == AVRO_NULL];
 	}
-	return describe_type(shaper, shape, type) ? shape : NULL;
+	if (!describe_type(shaper, shape, type))
+		return NULL;
+	shape_note_connect_name(shape, type->connect_name);
+	return shape;
+}
+
+static bool is_choice(const struct type *type)
+{
+	return type->kind == AVRO_UNION && !is_optional(type);
+}
+
+/* The index stays in the input, since the row has a column for each branch. */
+bool take_avro_variant(void *schema, struct conversion *c, uint32_t *ret)
+{
+	const uint8_t *in = c->in;
+	size_t in_len = c->in_len, branch = 0;
+
+	if (is_choice(schema) && !avro_take_index(c, schema, &branch))
+		return false;
+	c->in = in;
+	c->in_len = in_len;
+	*ret = (uint32_t)branch;
+	return true;
 }
 
 struct shape *describe_avro(void *schema, uint32_t variant, struct shaper *shaper)
 {
-	(void)variant;
-	return add_type(shaper, NULL, NULL, schema);
+	const struct type *type = schema;
+	struct shape *root = add_type(shaper, NULL, NULL, type);
+
+	if (!root)
+		return NULL;
+	root->is_alternative = is_choice(type) && variant < type->n;
+	type = root->is_alternative ? type->parts[variant] : root->source;
+	root->type_name = type->name;
+	return root;
 }
 
 /* ---- the values ---- */

@@ -208,4 +208,4 @@ static void *load_avro(json_t *definition, struct conversion *c)
 }
 
 const struct format avro_format = { "AVRO", load_avro, decode_avro, encode_avro,
-				    .describe = describe_avro, .write_row = write_avro_row };
+				    take_avro_variant, describe_avro, write_avro_row };

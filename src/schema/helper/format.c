@@ -178,15 +178,21 @@ static const struct shape *find_shape(struct loaded_schema *slot, uint32_t numbe
 	return slot->variants[i].root;
 }
 
-static bool describe_columns(struct loaded_schema *slot, struct conversion *c)
+static bool describe_variant(struct loaded_schema *slot, int operation, struct conversion *c)
 {
 	if (c->in_len != SCHEMA_VARIANT_BYTES)
 		return format_fail(c, "the request names no variant");
 	const struct shape *root = find_shape(slot, be32_get(c->in), c);
 
-	if (root)
+	if (!root)
+		return false;
+	if (operation == SCHEMA_COLUMNS) {
 		shape_append_columns(root, c->out);
-	return root != NULL;
+		return true;
+	}
+	buf_u8(c->out, root->is_alternative);
+	buf_put_str(c->out, str_of(root->type_name));
+	return true;
 }
 
 static bool write_row(struct loaded_schema *slot, struct conversion *c)
@@ -276,8 +282,10 @@ static bool convert(struct loaded_schema *slot, int operation, struct conversion
 	const struct bytes in = { c->in, (int32_t)c->in_len };
 
 	c->wants_row = schema_operation_makes_row(operation);
-	if (operation == SCHEMA_COLUMNS)
-		return describe_columns(slot, c);
+	if (operation == SCHEMA_COLUMNS || operation == SCHEMA_TYPE)
+		return describe_variant(slot, operation, c);
+	if (operation == SCHEMA_ROW)
+		return decode_data(slot, c, in, FRAMING_NONE);
 	if (operation == SCHEMA_ROW_FRAMED)
 		return decode_data(slot, c, in, FRAMING_CONFLUENT);
 	if (operation == SCHEMA_DECODE_ANY || operation == SCHEMA_ROW_ANY)

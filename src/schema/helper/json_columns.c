@@ -393,12 +393,14 @@ static bool describe_value(struct shaper *shaper, struct survey *s, struct shape
 		return true;
 	case IS_INTEGER:
 		describe_integer(s, shape);
+		shape_note_connect_name(shape, json_string_value(find_keyword(s, "title")));
 		return true;
 	case IS_INTEGER | IS_FRACTION:
 		describe_number(s, shape);
 		return true;
 	case IS_STRING:
 		describe_string(s, shape);
+		shape_note_connect_name(shape, json_string_value(find_keyword(s, "title")));
 		return true;
 	case IS_ARRAY:
 		return describe_array(shaper, s, shape, identity);
@@ -420,8 +422,25 @@ static struct shape *add_schema(struct shaper *shaper, json_t *documents, struct
 
 /* NOLINTEND(misc-no-recursion) */
 
+static const char *name_type(json_t *documents, const json_t *schema)
+{
+	const char *reference = json_string_value(json_object_get(schema, "$ref"));
+	const json_t *title = json_object_get(schema, "title");
+
+	if (!title && reference)
+		title = json_object_get(json_references_follow(documents, schema), "title");
+	return json_is_string(title) ? json_string_value(title) : reference;
+}
+
 struct shape *describe_json(void *documents, uint32_t variant, struct shaper *shaper)
 {
-	(void)variant;
-	return add_schema(shaper, documents, NULL, NULL, json_object_get(documents, ""));
+	json_t *schema = json_object_get(documents, "");
+	const json_t *branch = variant > 0 ? json_array_get(json_object_get(schema, "oneOf"), variant - 1) : NULL;
+	struct shape *root = add_schema(shaper, documents, NULL, NULL, schema);
+
+	if (root) {
+		root->is_alternative = branch != NULL;
+		root->type_name = name_type(documents, branch ? branch : schema);
+	}
+	return root;
 }

@@ -317,10 +317,30 @@ static bool encode_json(void *documents, struct conversion *c)
 	return is_valid;
 }
 
+/* 1 and the index of the first branch of the schema's own oneOf that the value fits, or else 0. */
+static bool take_json_variant(void *documents, struct conversion *c, uint32_t *ret)
+{
+	const json_t *branches = json_object_get(json_object_get(documents, ""), "oneOf");
+	bool is_undecided = false;
+
+	*ret = 0;
+	if (json_array_size(branches) < 2)
+		return true;
+	json_t *value = format_parse_input(c);
+
+	if (!value)
+		return false;
+	for (uint32_t i = 0; *ret == 0 && i < json_array_size(branches); i++)
+		if (validate((struct scope){ c, documents, &is_undecided }, json_array_get(branches, i), value))
+			*ret = i + 1;
+	json_decref(value);
+	return true;
+}
+
 static void *load_json(json_t *definition, struct conversion *c)
 {
 	return json_references_load(definition, c);
 }
 
 const struct format json_schema_format = { "JSON", load_json, decode_json, encode_json,
-					   .describe = describe_json, .write_row = write_json_row };
+					   take_json_variant, describe_json, write_json_row };

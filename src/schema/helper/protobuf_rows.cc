@@ -284,6 +284,7 @@ struct shape *protobuf_describe(const google::protobuf::Descriptor *type, struct
 	if (!root)
 		return nullptr;
 	root->detail = type;
+	root->type_name = type->full_name().data();
 	return describe_message(shaper, root, type) ? root : nullptr;
 }
 

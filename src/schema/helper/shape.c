@@ -93,6 +93,32 @@ void shape_allow_nanos(struct shape *shape)
 	shape->has_nanos = !is_element(shape);
 }
 
+/* Debezium's NanoTime and NanoTimestamp stay numbers, since Iceberg's times have microseconds. */
+void shape_note_connect_name(struct shape *shape, const char *name)
+{
+	static const struct {
+		const char *name, *time;
+		bool is_text;
+	} times[] = {
+		{ "io.debezium.time.Date", "date", false },
+		{ "io.debezium.time.Time", "time-millis", false },
+		{ "io.debezium.time.MicroTime", "time-micros", false },
+		{ "io.debezium.time.Timestamp", "timestamp-millis", false },
+		{ "io.debezium.time.MicroTimestamp", "timestamp-micros", false },
+		{ "io.debezium.time.ZonedTimestamp", "timestamptz-micros", true },
+		{ "org.apache.kafka.connect.data.Date", "date", false },
+		{ "org.apache.kafka.connect.data.Time", "time-millis", false },
+		{ "org.apache.kafka.connect.data.Timestamp", "timestamptz-millis", false },
+	};
+	bool is_text = shape->kind == SHAPE_STRING;
+
+	if (!name || !(is_text || shape->kind == SHAPE_INT || shape->kind == SHAPE_LONG))
+		return;
+	for (size_t i = 0; i < sizeof times / sizeof times[0]; i++)
+		if (times[i].is_text == is_text && strcmp(times[i].name, name) == 0)
+			shape->time = times[i].time;
+}
+
 void shape_finish(struct shape *root)
 {
 	root->needs_filler = root->kind == SHAPE_STRUCT && !is_row(root);
@@ -149,6 +175,8 @@ static void append_primitive(const struct shape *shape, struct buf *out)
 		(void)snprintf(text, sizeof text, "decimal(%d, %d)", shape->precision, shape->scale);
 	else if (shape->kind == SHAPE_FIXED)
 		(void)snprintf(text, sizeof text, "fixed[%d]", shape->precision);
+	else if (shape->time)
+		(void)snprintf(text, sizeof text, "%s" SCHEMA_AS_TIME "%s", kinds[shape->kind].name, shape->time);
 	else
 		(void)snprintf(text, sizeof text, "%s", kinds[shape->kind].name);
 	json_text_put_string(out, str_of(text));

@@ -46,6 +46,9 @@ struct shape {
 	int precision, scale;		/* of a decimal; the precision of a fixed is its size */
 	bool has_nanos;			/* a time that a second column follows, for what is finer than a microsecond */
 	bool needs_filler;		/* a struct without columns, which Parquet cannot store */
+	const char *time;		/* what a number or a string stands for (protocol.h); may be NULL */
+	const char *type_name;		/* of the whole value; may be NULL */
+	bool is_alternative;		/* that is one of several types of the schema */
 
 	const struct shape *parent;	/* NULL: it is the whole value */
 	const char *name;		/* NULL: it is no field of a struct */
@@ -65,6 +68,8 @@ struct shape *shape_add(struct shaper *shaper, struct shape *parent, const char 
 bool shape_nest(struct shape *shape, enum shape_kind kind, const void *source);
 /* For a time whose values may be finer than a microsecond. */
 void shape_allow_nanos(struct shape *shape);
+/* For a number or a string that has this name in a schema of Kafka Connect. The name may be NULL. */
+void shape_note_connect_name(struct shape *shape, const char *name);
 /* Completes the tree. */
 void shape_finish(struct shape *root);
 /* The result of SCHEMA_COLUMNS (protocol.h). */

@@ -70,6 +70,26 @@ class Channel:
         """Returns the first."""
         return self.wait_status("the channel has a problem", lambda status: status["problems"])["problems"][0]
 
+    def wait_code(self, code):
+        """Returns the problem with that code."""
+        status = self.wait_status(f"the problem {code}", lambda s: any(p["code"] == code for p in s["problems"]), 90)
+        return next(problem for problem in status["problems"] if problem["code"] == code)
+
+    def restart(self, settings):
+        """With these settings more."""
+        self.stop()
+        self.settings |= settings
+        return self.start()
+
+    def resume(self, start="earliest"):
+        token = self.wait_state("SUSPENDED")["resume_token"]
+        return self.restart({"resume.token": token, "resume.from": start})
+
+    def redeliver(self, token):
+        """Returns the status at the end."""
+        self.restart({"redeliver.token": token})
+        return self.wait_status("the dead letters are read", lambda status: status.get("redelivery_token") == token)
+
     def helpers(self):
         """The pids of its moldau-schema."""
         return [pid for pid, command in children(self.process.pid).items() if "moldau-schema" in command]

@@ -229,7 +229,8 @@ class CatalogHandler(Handler):
         if self.namespace not in self.lake.namespaces:
             raise Refusal(404, "NoSuchNamespaceException")
         if not match[2]:
-            return "namespace", lambda: as_json({"namespace": self.namespace.split("."), "properties": {}})
+            return "namespace", lambda: as_json({"namespace": self.namespace.split("."),
+                                                 "properties": self.lake.namespace_properties})
         if not match[3]:
             return "create", self.create
         self.name = f"{self.namespace}.{urllib.parse.unquote(match[3])}"
@@ -240,6 +241,8 @@ class CatalogHandler(Handler):
         if [form.get(name) for name in ("grant_type", "client_id", "client_secret")] != [
                 "client_credentials", CLIENT_ID, CLIENT_SECRET]:
             return 401, b'{"error": "invalid_client"}', {}
+        if self.lake.scope not in (None, form.get("scope")):
+            return 400, b'{"error": "invalid_scope"}', {}
         token = uuid.uuid4().hex
         self.lake.tokens[token] = time.time() + self.lake.session_s
         return as_json({"access_token": token, "token_type": "bearer", "expires_in": self.lake.session_s})
@@ -263,6 +266,8 @@ class CatalogHandler(Handler):
         self.name = f"{self.namespace}.{request['name']}"
         if self.name in self.lake.tables:
             raise Refusal(409, "AlreadyExistsException")
+        if self.lake.needs_location and not request.get("location"):
+            raise Refusal(400, "InvalidInputException", "Location information cannot be null")
         location = f"s3://{self.lake.table_bucket}/{self.name.replace('.', '/')}"
         self.lake.tables[self.name] = create_table(request, location)
         return self.load()
@@ -310,6 +315,7 @@ class LakeMock:
         self.keys = {KEY_ID: (SECRET, None, float("inf"))}  # the secret, the session token, and the end
         self.tokens, self.session_s = {TOKEN: float("inf")}, 3600
         self.page_keys, self.honours_conditions, self.returns_metadata = 1000, True, True
+        self.scope, self.needs_location, self.namespace_properties = None, False, {}  # as Polaris and Glue have them
         self.faults, self.requests, self.errors = [], [], []  # a request is (operation, path)
         self.servers = Server(self, "store", StoreHandler), Server(self, "catalog", CatalogHandler)
         self.store_url, self.catalog_url = self.servers[0].url, self.servers[1].url + "/iceberg"
@@ -384,12 +390,65 @@ class LakeMock:
         with self.lock:
             self.tables[name] = commit_table(self.tables[name], {"requirements": [], "updates": list(updates)})
 
-    def data_files(self, name):
+    def data_files(self, name, ref="main"):
         """The data_file of each live entry, as a dict. Its statistics are dicts by the column's id."""
         with self.lock:
             table, files = self.tables.get(name, {}), []
-            current = [s for s in table.get("snapshots", []) if s["snapshot-id"] == table["current-snapshot-id"]]
+            wanted = table.get("refs", {}).get(ref, {}).get("snapshot-id")
+            current = [s for s in table.get("snapshots", []) if s["snapshot-id"] == wanted]
             for manifest in read_avro(self.contents[current[0]["manifest-list"]]) if current else []:
                 entries = read_avro(self.contents[manifest["manifest_path"]])
                 files += [entry["data_file"] for entry in entries if entry["status"] != 2]
             return files
+
+    def count_rows(self, name):
+        return sum(file["record_count"] for file in self.data_files(name))
+
+    def count_values(self, name):
+        """How many values that are not null each primitive column has, by its path."""
+        paths, counts = dict(list_columns(self.schema(name)["fields"])), {}
+        for file in self.data_files(name):
+            for column, values in file["value_counts"].items():
+                if column in paths:
+                    counts[paths[column]] = counts.get(paths[column], 0) + values - file["null_value_counts"][column]
+        return counts
+
+    def schema(self, name):
+        table = self.table(name)
+        return next(schema for schema in table["schemas"] if schema["schema-id"] == table["current-schema-id"])
+
+    def add_columns(self, name, *columns):
+        """Each is a dict with a name and a primitive type."""
+        schema, first = self.schema(name), self.table(name)["last-column-id"] + 1
+        schema["fields"] += [{"id": number, "required": False} | column for number, column in enumerate(columns, first)]
+        self.commit(name, {"action": "add-schema", "schema": schema}, {"action": "set-current-schema", "schema-id": -1})
+
+    def commit_same_files(self, name, summary, has_parent=True):
+        """A snapshot of another engine that has the files of the current one. Returns its id."""
+        with self.lock:
+            table = self.tables[name]
+            (parent,) = (s for s in table["snapshots"] if s["snapshot-id"] == table["current-snapshot-id"])
+            number = table["last-sequence-number"] + 1
+            child = parent | {"snapshot-id": number, "parent-snapshot-id": parent["snapshot-id"],
+                              "sequence-number": number, "manifest-list": f"{table['location']}/snap-{number}.avro",
+                              "summary": {"operation": "replace", "total-records": parent["summary"]["total-records"],
+                                          **summary}}
+            if not has_parent:
+                del child["parent-snapshot-id"]
+            self.contents[child["manifest-list"]] = self.contents[parent["manifest-list"]]
+            self.commit(name, {"action": "add-snapshot", "snapshot": child})
+            self.set_current(name, number)
+            return number
+
+    def set_current(self, name, snapshot_id):
+        self.commit(name, {"action": "set-snapshot-ref", "ref-name": "main", "type": "branch",
+                           "snapshot-id": snapshot_id})
+
+
+def list_columns(fields, prefix=""):
+    """(id, path) of the primitive columns that are in no list and no map."""
+    for field in fields:
+        if isinstance(field["type"], str):
+            yield field["id"], prefix + field["name"]
+        else:
+            yield from list_columns(field["type"].get("fields", []), f"{prefix}{field['name']}.")

@@ -86,6 +86,8 @@ def check_requirement(table, requirement):
 class Change:
     """Each action of a commit is a method."""
 
+    takes_several_ids = False  # in one remove-snapshots; Iceberg's library does not up to 1.8
+
     def __init__(self, table):
         self.table, self.added_schema_id = copy.deepcopy(table), None
 
@@ -100,6 +102,9 @@ class Change:
         demand("operation" in snapshot["summary"] and all(isinstance(v, str) for v in snapshot["summary"].values()),
                "Cannot parse the summary")
         demand(isinstance(snapshot["timestamp-ms"], int) and snapshot["manifest-list"], "Cannot parse the snapshot")
+        if self.table["format-version"] == 3:
+            demand(snapshot.get("first-row-id", -1) >= self.table["next-row-id"], "first-row-id is behind the table's")
+            self.table["next-row-id"] += snapshot["added-rows"]
         self.table["snapshots"].append(snapshot)
         self.table["last-sequence-number"] = snapshot["sequence-number"]
 
@@ -113,11 +118,15 @@ class Change:
 
     def remove_snapshots(self, update):
         table, gone = self.table, set(update["snapshot-ids"])
+        demand(len(gone) == 1 or self.takes_several_ids, "Invalid set of snapshot ids to remove")
         for name in "snapshots", "snapshot-log":
             table[name] = [entry for entry in table[name] if entry["snapshot-id"] not in gone]
         table["refs"] = {name: ref for name, ref in table["refs"].items() if ref["snapshot-id"] not in gone}
         if "main" not in table["refs"]:
             table["current-snapshot-id"] = -1
+
+    def upgrade_format_version(self, update):
+        self.table |= {"format-version": update["format-version"], "next-row-id": 0}
 
     def set_properties(self, update):
         demand(all(isinstance(value, str) for value in update["updates"].values()), "Cannot parse to a string value")

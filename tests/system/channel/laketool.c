@@ -43,7 +43,7 @@ static int call_buckets(const char *name, const json_t *call, json_t *result)
 	else if (strcmp(name, "remove") == 0)
 		err = buckets->calls->remove(buckets, url, why);
 	else
-		err = buckets->calls->list(buckets, url, urls, why);
+		err = buckets->calls->list(buckets, url, 1000, urls, why);
 	json_object_set_new(result, "content", json_stringn(content.p ? (char *)content.p : "", content.len));
 	json_object_set_new(result, "tag", json_string(tag));
 	json_object_set_new(result, "urls", urls);

@@ -42,12 +42,13 @@ class Transactions(threading.Thread):
 
     The outcome of a transaction whose commit has failed is not known. Its numbers are in `unknown`, as one set."""
 
-    def __init__(self, bootstrap, topic, first):
+    def __init__(self, bootstrap, topic, first, pause_s=0.1):
         super().__init__(daemon=True)
         self.settings = {**logins.librdkafka(bootstrap), "transactional.id": f"{topic}-{first}", "log_level": 0,
                          "transaction.timeout.ms": 30000, "message.timeout.ms": 30000, "compression.type": "lz4"}
         self.topic, self.next, self.rng = topic, first, random.Random(first)
         self.committed, self.unknown, self.aborts, self.is_done = set(), [], 0, threading.Event()
+        self.pause_s = pause_s
         self.start()
 
     def transact(self, producer):
@@ -68,7 +69,7 @@ class Transactions(threading.Thread):
     def run(self):
         """It ends without an open transaction, since a new producer settles that of the last."""
         producer = None
-        while not (self.is_done.wait(0.1) and producer is not None):
+        while not (self.is_done.wait(self.pause_s) and producer is not None):
             try:
                 if producer is not None:
                     self.transact(producer)

@@ -5,7 +5,7 @@
 #include "base/rng.h"
 #include "base/strings.h"
 #include "base/vector.h"
-#include "channel/iceberg/metadata.h"
+#include "channel/iceberg/table.h"
 #include "channel/key_template.h"
 
 #define S3 "name=n\ntopic=t\ns3.location=s3://b/p/\n"
@@ -162,14 +162,34 @@ Test(progress, format_1_is_read_and_a_later_one_is_not)
 	cr_assert(p.number == 5 && p.positions_n == 1 && p.positions[0].next == 10 && p.positions[0].last == 8);
 	cr_assert(p.positions[0].checksum == 4132338423 && p.positions[0].epoch == 1);
 	progress_release(&p);
-	cr_assert(!progress_read(STR("{\"format\":2}"), &p, why));
+	cr_assert(!progress_read(STR("{\"format\":3}"), &p, why));
 	cr_assert_not_null(strstr(why, "later release"));
 }
+
+Test(progress, a_summary_and_a_link_are_no_whole_progress)
+{
+	char why[CHANNEL_WHY_BYTES], name[CHANNEL_NAME_MAX + 1];
+	struct progress whole, read;
+
+	cr_assert(progress_read(STR(FORMAT_1(5)), &whole, why));
+	json_t *summary = progress_format_summary(&whole), *link = progress_format_link("orders");
+	struct str text = str_of(json_string_value(summary));
+
+	cr_assert(progress_read_summary(text, &read, why) && read.number == 5 && read.positions_n == 0);
+	cr_assert(!progress_read(text, &read, why) && !progress_read_link(text, name));
+	cr_assert(progress_read_link(str_of(json_string_value(link)), name) && strcmp(name, "orders") == 0);
+	cr_assert(!progress_read_link(STR("{\"format\":2,\"continues\":\"../other\"}"), name));
+	progress_release(&whole);
+	json_decref(summary);
+	json_decref(link);
+}
+
+#define KEY "moldau.channel.k"
 
 static json_t *make_snapshot(int id, int parent, const char *progress)
 {
 	json_t *snapshot =
-		json_pack("{si si s{ss*}}", "snapshot-id", id, "sequence-number", id, "summary", "k", progress);
+		json_pack("{si si s{ss*}}", "snapshot-id", id, "sequence-number", id, "summary", KEY, progress);
 
 	if (parent > 0)
 		json_object_set_new(snapshot, "parent-snapshot-id", json_integer(parent));
@@ -179,16 +199,16 @@ static json_t *make_snapshot(int id, int parent, const char *progress)
 /* The number of the progress that is found, if the channel's last commit was 5; 0: it is reported as lost. */
 static int64_t find_number(int current, json_t *first, json_t *second)
 {
-	json_t *table = json_pack("{si s{ss} s[oo*]}", "current-snapshot-id", current, "properties", "k", FORMAT_1(5),
+	json_t *table = json_pack("{si s{ss} s[oo*]}", "current-snapshot-id", current, "properties", KEY, FORMAT_1(5),
 				  "snapshots", first, second);
 	struct stored stored = { 0 };
-	char why[CHANNEL_WHY_BYTES];
+	struct channel ch = { .settings = &(struct channel_settings){ .name = "k" } };
 
-	cr_assert(metadata_find_progress(table, "k", &stored, why));
+	cr_assert(table_find_progress(&ch, table, &stored) == OK);
 	int64_t number = stored.progress.number;
 
 	cr_assert(stored.last_number == 5 && (number == 0) == (stored.lost_series[0] != 0));
-	progress_release(&stored.progress);
+	stored_release(&stored);
 	json_decref(table);
 	return number;
 }

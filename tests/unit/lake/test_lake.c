@@ -285,15 +285,15 @@ static void write_random_manifest(struct rng *rng, const struct manifest_layout 
 /* A list that is read and written again does not change. */
 static void check_list(const struct manifest_file *entries, size_t n)
 {
-	const struct snapshot_identity snapshot = { 1, 2, -1 };
+	const struct snapshot_identity snapshot = { 1, 2, -1, false, 0 };
 	struct manifest_list list = { .v = NULL };
 	struct buf first, second;
 
 	buf_init(&first, INT32_MAX);
 	buf_init(&second, INT32_MAX);
-	manifest_list_write(entries, n, &snapshot, &first);
+	manifest_list_write(entries, n, &snapshot, NULL, &first);
 	cr_assert(manifest_list_read(bytes_of_buf(&first), &list, why), "%s", why);
-	manifest_list_write(list.v, list.n, &snapshot, &second);
+	manifest_list_write(list.v, list.n, &snapshot, NULL, &second);
 	cr_assert(list.n == n && first.len == second.len && memcmp(first.p, second.p, first.len) == 0);
 	cr_assert_eq(list.v[n - 1].added_snapshot_id, entries[n - 1].added_snapshot_id);
 	manifest_list_release(&list);
@@ -339,9 +339,97 @@ Test(manifest, merging_keeps_every_file_and_lists_keep_every_manifest)
 			      " 'transform': 'day', 'source-id': 1, 'field-id': 1000}]}]");
 
 	for (unsigned seed = 0; seed < SEEDS; seed++)
-		check_merge(seed, &(struct manifest_layout){ schema, json_array_get(specs, seed % 2) });
+		check_merge(seed, &(struct manifest_layout){ schema, json_array_get(specs, seed % 2), seed % 3 == 0 });
 	json_decref(schema);
 	json_decref(specs);
+}
+
+Test(manifest, a_list_of_format_3_gives_row_ids_once_and_keeps_its_note)
+{
+	struct manifest_file entries[] = {
+		{ "new", .added_rows = 10 },
+		{ "old", .added_rows = 5, .has_first_row_id = true, .first_row_id = 40 },
+		{ "deletes", .content = 1, .added_rows = 7 },
+		{ "upgraded", .existing_rows = 3 },
+	};
+	struct manifest_list list = { .v = NULL };
+	struct buf out, note;
+
+	for (size_t i = 0; i < 4; i++)
+		entries[i].rest = (struct buf){ .p = (uint8_t *)"\0", .len = 2 };
+	buf_init(&out, INT32_MAX);
+	buf_init(&note, INT32_MAX);
+	cr_assert_eq(manifest_list_write(entries, 4, &(struct snapshot_identity){ 1, 2, -1, true, 100 }, "x", &out),
+		     13);
+	cr_assert(manifest_list_read(bytes_of_buf(&out), &list, why), "%s", why);
+	cr_assert(list.v[0].first_row_id == 100 && list.v[1].first_row_id == 40 && list.v[3].first_row_id == 110);
+	cr_assert_not(list.v[2].has_first_row_id);
+	cr_assert(manifest_list_read_note(bytes_of_buf(&out), &note) && note.len == 1 && note.p[0] == 'x');
+	manifest_list_release(&list);
+	buf_release(&out);
+	buf_release(&note);
+}
+
+static void append_string(void *out, struct str value)
+{
+	buf_put(out, &value.len, sizeof value.len);
+	buf_put_str(out, value);
+}
+
+/* Few different values make pages of a dictionary, and many make plain ones. */
+static void write_random_strings(struct rng *rng, struct parquet_schema *schema, struct buf *expected, struct buf *file)
+{
+	struct parquet_writer *writer = parquet_writer_new(schema);
+	uint32_t different = 1u << rng_below(rng, 20), value = 0;
+	struct file_statistics statistics;
+	char text[64];
+	struct buf row;
+
+	buf_init(&row, INT32_MAX);
+	for (uint32_t left = 1 + rng_below(rng, 1u << rng_below(rng, 16)); left > 0; left--) {
+		if (rng_below(rng, 4) == 0)
+			value = rng_below(rng, different);
+		struct str string = { text, snprintf(text, sizeof text, "%0*u", (int)(value % 60), value) };
+
+		buf_reset(&row);
+		buf_u8(&row, ROW_PRESENT);
+		append_string(&row, string);
+		append_string(expected, string);
+		parquet_writer_add(writer, bytes_of_buf(&row));
+	}
+	parquet_writer_finish(writer, file, &statistics);
+	mem_free(statistics.columns);
+	buf_release(&row);
+}
+
+Test(parquet, a_column_of_strings_is_read_back_and_damage_never_changes_it)
+{
+	json_t *columns = parse("[{'id': 1, 'name': 'letter', 'required': true, 'type': 'string'}]");
+	struct parquet_schema *schema = parquet_schema_new(columns, PARQUET_ZSTD, why);
+
+	for (unsigned seed = 0; seed < 60; seed++) {
+		struct buf expected, file, read;
+		struct rng rng;
+
+		rng_init(&rng, seed);
+		buf_init(&expected, INT32_MAX);
+		buf_init(&file, INT32_MAX);
+		buf_init(&read, INT32_MAX);
+		write_random_strings(&rng, schema, &expected, &file);
+		cr_assert(parquet_read_strings(bytes_of_buf(&file), append_string, &read), "seed %u", seed);
+		cr_assert(read.len == expected.len && memcmp(read.p, expected.p, read.len) == 0, "seed %u", seed);
+		cr_assert_not(parquet_read_strings((struct bytes){ file.p, file.len - 1 }, append_string, &read));
+		buf_reset(&read);
+		file.p[rng_below(&rng, file.len)] ^= 0x10;
+		(void)parquet_read_strings(bytes_of_buf(&file), append_string, &read);
+		cr_assert(read.len == 0 || memcmp(read.p, expected.p, min(read.len, expected.len)) == 0, "seed %u",
+			  seed);
+		buf_release(&expected);
+		buf_release(&file);
+		buf_release(&read);
+	}
+	parquet_schema_free(schema);
+	json_decref(columns);
 }
 
 static bool read_foreign_list(const char *schema, struct bytes record, struct manifest_list *list)

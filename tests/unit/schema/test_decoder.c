@@ -141,6 +141,60 @@ Test(decoder, a_subject_is_read_again_before_a_record_is_refused)
 	expect_text(bed_decode(DATA("\2\2a")), "{'id':1,'note':'a'}");
 }
 
+#define PAYMENT(name) \
+	"{'type':'record','name':'P','fields':[{'name':'id','type':'long'},{'name':'" name "','type':'long'}]}"
+
+Test(decoder, with_a_subject_a_record_is_decoded_by_the_schema_that_it_names)
+{
+	bed_open("value.schema.subject=t-value");
+	int fee = bed_register("AVRO", PAYMENT("fee")), refund = bed_register("AVRO", PAYMENT("refund"));
+	const char *unknown;
+
+	expect_text(bed_decode(bed_frame(fee, DATA("\2\4"))), "{'id':1,'fee':2}");
+	expect_text(bed_decode(bed_frame(refund, DATA("\2\4"))), "{'id':1,'refund':2}");
+	expect_text(decode_with_header(DATA("\0\0\0\0\1"), DATA("\2\4")), "{'id':1,'fee':2}");
+	expect_text(bed_decode(DATA("\2\4")), "{'id':1,'refund':2}");
+	/* A version that is newer than the last look at the subject, and one of another subject. */
+	expect_text(bed_decode(bed_frame(bed_register("AVRO", PAYMENT("tip")), DATA("\2\4"))), "{'id':1,'tip':2}");
+	int other = bed_register("AVRO", PAYMENT("tax"));
+
+	bed.latest = other - 1;
+	expect_text(bed_decode(bed_frame(other, DATA("\2\4"))), "{'id':1,'tax':2}");
+	while ((unknown = bed_decode(bed_frame(99, DATA("\2\4"))))[0] == '?')
+		usleep(100000);
+	expect_text(unknown, "! the registry has no schema 99, or not its references");
+}
+
+Test(decoder, with_a_subject_avro_may_only_look_as_if_it_had_a_frame)
+{
+	bed_open("value.schema.subject=t-value");
+	bed_register("AVRO", "{'type':'fixed','name':'F','size':6}");
+	expect_text(bed_decode(DATA("\0\0\0\0\1\2")), "{'value':'0x000000000102'}");
+	expect_text(bed_decode(DATA("\0\1\2\3\4\5")), "{'value':'0x000102030405'}");
+}
+
+static const char *name_type(int id, struct bytes data)
+{
+	static char text[200];
+	struct decoding one = { bed_frame(id, data), .schema_header = BYTES_NULL };
+	size_t n;
+
+	cr_assert(bed_decode_some(&one, 1, &n) == OK && one.row.len >= 0);
+	(void)snprintf(text, sizeof text, "%s%s", one.type, one.is_alternative ? " among others" : "");
+	return text;
+}
+
+Test(decoder, a_row_has_the_name_of_its_type)
+{
+	int choice = bed_register("AVRO", "[" ORDER "," PAYMENT("fee") "]");
+	int one_of = bed_register("JSON", "{'oneOf':[{'title':'A','required':['a']},{'title':'B','required':['b']}]}");
+
+	expect_text(name_type(bed_register("AVRO", ORDER), DATA("\2")), "R");
+	expect_text(name_type(choice, DATA("\0\2")), "R among others");
+	expect_text(name_type(choice, DATA("\2\2\2")), "P among others");
+	expect_text(name_type(one_of, DATA("{\"b\":1}")), "B among others");
+}
+
 Test(decoder, bad_values_do_not_end_a_batch)
 {
 	static struct decoding values[BATCH];

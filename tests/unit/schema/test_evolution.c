@@ -23,13 +23,134 @@ static const char *decode_avro(const char *schema, struct bytes data)
 	return bed_decode(bed_frame(bed_register("AVRO", schema), data));
 }
 
-Test(evolution, an_incompatible_schema_changes_nothing)
+static const char *decode_field(const char *type, struct bytes data)
 {
-	expect_text(decode_avro(RECORD(FIELD("a", "int")), DATA("\2")), "{'a':1}");
-	expect_text(decode_avro(RECORD(FIELD("b", "int") "," FIELD("a", "string")), DATA("\2\0")),
-		    MISFIT "a: the schema has string, but the column is int");
+	char schema[400];
+
+	(void)snprintf(schema, sizeof schema, RECORD("{'name':'a','type':%s}"), type);
+	return decode_avro(schema, data);
+}
+
+static bool is_unfit(int id, struct bytes data)
+{
+	struct decoding value = { bed_frame(id, data), .schema_header = BYTES_NULL };
+	size_t n;
+
+	return bed_decode_some(&value, 1, &n) == OK && value.row.len < 0 && value.is_unfit;
+}
+
+Test(evolution, a_field_of_another_type_gets_a_second_column)
+{
+	expect_text(decode_field("'int'", DATA("\2")), "{'a':1}");
+	expect_text(decode_field("'double'", DATA("\0\0\0\0\0\0\xf8\x3f")), "{'a__double':1.5}");
+	expect_text(decode_field("['null','int','string']", DATA("\4\2x")), "{'a__struct':{'string':'x'}}");
+	expect_text(decode_field("{'type':'array','items':'long'}", DATA("\2\6\0")), "{'a__list_long':[3]}");
 	expect_text(bed_decode(bed_frame(1, DATA("\4"))), "{'a':2}");
+	expect_text(bed_print_columns(),
+		    "a:int a__double:double a__struct:{int:int string:string} a__list_long:[long]");
+}
+
+#define DECIMAL(scale) "{'type':'bytes','logicalType':'decimal','precision':12,'scale':" #scale "}"
+
+Test(evolution, a_value_that_its_column_does_not_hold_goes_to_a_second_one)
+{
+	expect_text(decode_field(DECIMAL(2), DATA("\2\x7d")), "{'a':125}");
+	expect_text(decode_field(DECIMAL(4), DATA("\4\x30\xd4")), "{'a':125}");
+	expect_text(bed_print_columns(), "a:decimal(12, 2)");
+	expect_text(decode_field(DECIMAL(4), DATA("\4\x31\x1f")), "{'a__decimal_12_4':12575}");
+	expect_text(decode_field(DECIMAL(4), DATA("\4\x30\xd4")), "{'a':125}");
+}
+
+Test(evolution, a_list_goes_to_the_second_column_whole)
+{
+	expect_text(decode_field("{'type':'array','items':'string'}", DATA("\2\2a\0")), "{'a':['a']}");
+	expect_text(decode_field("{'type':'array','items':'bytes'}", DATA("\4\2a\2\xff\0")),
+		    "{'a__list_binary':['0x61','0xff']}");
+}
+
+Test(evolution, a_good_value_without_a_column_is_told_from_a_bad_one)
+{
+	bed_set_table("[{'id':1,'name':'a','required':true,'type':'int'}]", true);
+	int text = bed_register("AVRO", RECORD(FIELD("a", "string")));
+	int optional = bed_register("AVRO", RECORD("{'name':'a','type':['null','long']}"));
+
+	cr_expect(is_unfit(text, DATA("\2x")) && !is_unfit(text, DATA("\2")));
 	expect_text(bed_print_columns(), "a:int");
+	bed_set_table("[{'id':1,'name':'a','required':true,'type':'int'}]", false);
+	cr_expect(is_unfit(optional, DATA("\2\x80\x80\x80\x80\x10")) && !is_unfit(optional, DATA("\0")));
+}
+
+#define DEBEZIUM(type, name) "{'type':'" type "','connect.name':'io.debezium.time." name "'}"
+
+Test(evolution, the_times_of_debezium_are_times)
+{
+	static const char *const cases[][4] = {
+		{ DEBEZIUM("int", "Date"), "\6", "a:date", "{'a':3}" },
+		{ DEBEZIUM("int", "Time"), "\6", "a:time", "{'a':3000}" },
+		{ DEBEZIUM("long", "MicroTime"), "\6", "a:time", "{'a':3}" },
+		{ DEBEZIUM("long", "Timestamp"), "\5", "a:timestamp", "{'a':-3000}" },
+		{ DEBEZIUM("long", "MicroTimestamp"), "\6", "a:timestamp", "{'a':3}" },
+		{ DEBEZIUM("long", "NanoTimestamp"), "\6", "a:long", "{'a':3}" },
+		{ DEBEZIUM("string", "ZonedTimestamp"), "\x36"
+							"1970-01-01T01:00:00.5+01:00",
+		  "a:timestamptz", "{'a':500000}" },
+		/* PostgreSQL's infinity, and a time of MySQL that is longer than a day. */
+		{ DEBEZIUM("string", "ZonedTimestamp"), "\x10infinity", "a:timestamptz a__string:string",
+		  "{'a__string':'infinity'}" },
+		{ DEBEZIUM("long", "MicroTime"), "\x80\x80\x80\x80\x80\x08", "a:time a__long:long",
+		  "{'a__long':137438953472}" },
+	};
+
+	for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+		bed_set_table("[]", true);
+		expect_text(decode_field(cases[i][0], bytes_of_str(str_of(cases[i][1]))), cases[i][3]);
+		expect_text(bed_print_columns(), cases[i][2]);
+	}
+	bed_set_table("[]", true);
+	int id = bed_register("JSON", "{'properties':{'a':{'type':'integer','title':'io.debezium.time.Timestamp'}}}");
+
+	expect_text(bed_decode(bed_frame_text(id, "{'a':3}")), "{'a':3000}");
+}
+
+Test(evolution, a_column_that_has_the_numbers_of_such_times_keeps_getting_them)
+{
+	bed_set_table("[" COLUMN("a", "long") "]", true);
+	expect_text(decode_field(DEBEZIUM("long", "Timestamp"), DATA("\6")), "{'a':3}");
+	expect_text(bed_print_columns(), "a:long");
+}
+
+Test(evolution, no_column_has_a_name_that_iceberg_reserves)
+{
+	(void)decode_avro(RECORD(FIELD("_deleted", "int") "," FIELD("_FILE", "int") "," FIELD("_id", "int")),
+			  DATA("\0\0\0"));
+	cr_expect(!strstr(bed_print_columns(), "_deleted:") && !strstr(bed_print_columns(), "_FILE:"));
+	cr_expect(json_array_size(bed.table.fields) == 3 && strstr(bed_print_columns(), " _id:int"));
+}
+
+Test(evolution, a_column_that_the_schema_lacks_gets_its_write_default)
+{
+	static const char *const cases[][3] = {
+		{ "boolean", "true", "true" },
+		{ "long", "-7", "-7" },
+		{ "double", "1.5", "1.5" },
+		{ "string", "'x'", "'x'" },
+		{ "binary", "'00ff'", "'0x00ff'" },
+		{ "decimal(9, 2)", "'-14.20'", "-1420" },
+		{ "date", "'1970-01-03'", "2" },
+		{ "time", "'00:00:01.000002'", "1000002" },
+		{ "timestamptz", "'1970-01-01T00:00:01.000000+00:00'", "1000000" },
+	};
+	char table[300], row[100];
+
+	for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+		(void)snprintf(table, sizeof table,
+			       "[" COLUMN("a", "int") ",{'id':2,'name':'b','required':true,"
+						      "'type':'%s','write-default':%s}]",
+			       cases[i][0], cases[i][1]);
+		(void)snprintf(row, sizeof row, "{'a':1,'b':%s}", cases[i][2]);
+		bed_set_table(table, true);
+		expect_text(decode_field("'int'", DATA("\2")), row);
+	}
 }
 
 Test(evolution, a_field_keeps_its_column_among_names_that_differ_in_case)

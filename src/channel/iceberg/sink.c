@@ -1,0 +1,245 @@
+/*
+ * sink.c - checks that Iceberg's sink for Kafka Connect has committed all that its group's offsets cover. See table.h.
+ *
+ * A task of the sink commits its offsets together with an event on the control topic, which names its files. Only later
+ * does the sink add those files to the table, and note in the snapshot how far it has read the control topic. So the
+ * group's offsets are the table's only if no such event follows that position. Otherwise there would be a gap.
+ */
+#include <stdio.h>
+
+#include "auth/json.h"
+#include "base/array.h"
+#include "base/minmax.h"
+#include "base/strings.h"
+#include "channel/iceberg/metadata.h"
+#include "channel/iceberg/table.h"
+#include "lake/avro.h"
+#include "wire/codec.h"
+#include "wire/outcome.h"
+
+#define EVENT_TYPE "org.apache.iceberg.connect.events.DataWritten"	/* each event begins with its Avro schema */
+#define POLL_MS 200
+#define STALL_MS 15000
+
+struct scan {
+	struct channel *ch;
+	int64_t *offsets;		/* by partition; SOURCE_NO_OFFSET: it has been read to its end */
+	size_t partitions_n, left_n;
+	struct buf group, table;	/* their names as Avro's strings */
+	bool has_found;
+};
+
+/* ---- the sink's position, from the table ---- */
+
+/* The key is kafka.connect.offsets.CONTROL-TOPIC.GROUP. Null: it is no such key of this group. */
+static struct str parse_control_topic(const char *key, const char *group)
+{
+	struct str rest = str_of(key);
+	int32_t suffix_len = (int32_t)strlen(group) + 1;
+
+	if (!str_skip_prefix(&rest, METADATA_SINK_PREFIX) || rest.len <= suffix_len)
+		return STR_NULL;
+	rest.len -= suffix_len;
+	if (rest.p[rest.len] != '.' || strcmp(rest.p + rest.len + 1, group) != 0)
+		return STR_NULL;
+	return rest;
+}
+
+/* A snapshot names only the partitions from which the sink has read since it started, so the highest offsets count. */
+static void merge_positions(json_t *positions, struct str text)
+{
+	json_t *parsed = json_parse_object(text, NULL), *offset;
+	const char *partition;
+
+	json_object_foreach(parsed, partition, offset)
+		if (json_integer_value(offset) > metadata_get_number(positions, partition, -1))
+			json_object_set(positions, partition, offset);
+	json_decref(parsed);
+}
+
+/* Returns whether the sink has committed to the table. ret_other names a control topic other than the setting's. */
+static bool find_positions(const struct channel *ch, json_t *positions, char ret_other[CHANNEL_NAME_MAX])
+{
+	json_t *history = metadata_list_history(table_of(ch)->metadata), *value;
+	bool is_found = false;
+	const char *key;
+
+	ret_other[0] = 0;
+	for (size_t i = 0; i < json_array_size(history); i++) {
+		json_object_foreach(json_object_get(json_array_get(history, i), "summary"), key, value) {
+			struct str topic = parse_control_topic(key, ch->settings->start_group);
+
+			if (topic.len < 0)
+				continue;
+			if (str_is(topic, ch->settings->control_topic))
+				merge_positions(positions, str_of(json_string_value(value)));
+			else if (!is_found)
+				(void)snprintf(ret_other, CHANNEL_NAME_MAX, "%.*s", (int)topic.len, topic.p);
+			is_found = true;
+		}
+	}
+	json_decref(history);
+	return is_found;
+}
+
+/* ---- the control topic ---- */
+
+static bool contains(struct bytes value, const void *part, size_t len)
+{
+	for (size_t at = 0; value.len > 0 && at + len <= (size_t)value.len; at++)
+		if (memcmp(value.p + at, part, len) == 0)
+			return true;
+	return false;
+}
+
+static bool names_files(const struct scan *scan, struct bytes event)
+{
+	if (!contains(event, EVENT_TYPE, strlen(EVENT_TYPE)))
+		return false;
+	return contains(event, scan->group.p, scan->group.len) && contains(event, scan->table.p, scan->table.len);
+}
+
+static void scan_batch(struct scan *scan, const struct batch_head *head, const uint8_t *batch, int64_t from)
+{
+	struct channel *ch = scan->ch;
+	struct batch_records records;
+	struct batch_record record;
+	const uint8_t *plain;
+	size_t len;
+
+	/* What cannot be read may be such an event. */
+	if (batch_plain(batch, head, codec_port(ch->files.codec), &ch->reading.plain, &plain, &len) != OK) {
+		scan->has_found = true;
+		return;
+	}
+	batch_records_init(&records, head, plain, len);
+	while (batch_records_next(&records, &record) == OK)
+		if (record.offset >= from && names_files(scan, record.value))
+			scan->has_found = true;
+}
+
+/* Returns whether the partition has advanced. */
+static bool scan_response(struct scan *scan, const struct fetched *fetched)
+{
+	const struct fetch_response_partition_data *data = fetched->data;
+	int64_t *offset = &scan->offsets[fetched->partition];
+	struct outcome_walk walk = outcome_walk_begin(data, true);
+	size_t left = (size_t)max(data->records.len, 0);
+	const uint8_t *at = data->records.p, *batch;
+	struct batch_head head;
+
+	while (left > 0 && batch_next(&at, &left, &head, &batch) == OK) {
+		bool is_aborted = outcome_of_batch(&walk, &head, batch) == OUTCOME_ABORTED;
+
+		if (!is_aborted && !(head.attributes & BATCH_CONTROL))
+			scan_batch(scan, &head, batch, fetched->offset);
+		*offset = max(*offset, batch_last_offset(&head) + 1);
+	}
+	/* Not the last stable offset: the event's transaction may have ended for the group, and not yet here. */
+	if (*offset >= data->high_watermark) {
+		*offset = SOURCE_NO_OFFSET;
+		scan->left_n--;
+	}
+	return *offset != fetched->offset;
+}
+
+static int scan_to_end(struct scan *scan)
+{
+	struct channel *ch = scan->ch;
+	struct source *source = ch->ports.control_topic;
+	int64_t deadline_ms = channel_now_ms(ch) + STALL_MS;
+
+	while (scan->left_n > 0 && !scan->has_found) {
+		const struct fetched *responses;
+		size_t n = source->calls->poll(source, scan->offsets, scan->partitions_n, POLL_MS, &responses);
+
+		for (const struct fetched *r = responses; r < array_end(responses, n); r++) {
+			if ((size_t)r->partition >= scan->partitions_n || r->offset != scan->offsets[r->partition])
+				continue;
+			if (r->err != OK) {
+				(void)snprintf(ch->why, sizeof ch->why, "%s", r->why ? r->why : "it was truncated");
+				return r->err;
+			}
+			if (scan_response(scan, r))
+				deadline_ms = channel_now_ms(ch) + STALL_MS;
+		}
+		if (channel_is_stopping(ch) || channel_now_ms(ch) > deadline_ms) {
+			(void)snprintf(ch->why, sizeof ch->why, "a transaction is open, or a broker does not respond");
+			return E_IO;
+		}
+	}
+	return OK;
+}
+
+static int find_first_offsets(struct scan *scan, const json_t *positions)
+{
+	struct source *source = scan->ch->ports.control_topic;
+	struct topic_description topic;
+	int err = source->calls->describe(source, &topic, scan->ch->why);
+
+	if (err == E_NOENT)
+		(void)snprintf(scan->ch->why, sizeof scan->ch->why, "it does not exist");
+	if (err != OK)
+		return err;
+	scan->left_n = scan->partitions_n = (size_t)topic.partitions;
+	scan->offsets = mem_alloc(scan->partitions_n * sizeof *scan->offsets);
+	struct offset_query *starts = mem_alloc(scan->partitions_n * sizeof *starts);
+
+	for (int32_t i = 0; i < topic.partitions; i++)
+		starts[i].partition = i;
+	err = source->calls->list_offsets(source, SOURCE_EARLIEST, starts, scan->partitions_n, scan->ch->why);
+	for (int32_t i = 0; i < topic.partitions; i++) {
+		char name[16];
+
+		(void)snprintf(name, sizeof name, "%d", i);
+		scan->offsets[i] = max(starts[i].offset, metadata_get_number(positions, name, 0));
+	}
+	mem_free(starts);
+	return err;
+}
+
+static int check_control_topic(struct channel *ch, const json_t *positions)
+{
+	const struct channel_settings *settings = ch->settings;
+	struct scan scan = { .ch = ch };
+	char why[CHANNEL_WHY_BYTES];
+
+	buf_init(&scan.group, INT32_MAX);
+	buf_init(&scan.table, INT32_MAX);
+	avro_put_bytes(&scan.group, bytes_of_str(str_of(settings->start_group)));
+	avro_put_bytes(&scan.table, bytes_of_str(str_of(settings->table_name)));
+	int err = find_first_offsets(&scan, positions);
+
+	if (err == OK)
+		err = scan_to_end(&scan);
+	buf_release(&scan.group);
+	buf_release(&scan.table);
+	mem_free(scan.offsets);
+	memcpy(why, ch->why, sizeof why);
+	if (err != OK)
+		return status_refuse(ch, CONCERN_START, CHANNEL_START_DELAYED,
+				     "the sink's control topic %s cannot be read: %.250s", settings->control_topic,
+				     why);
+	if (scan.has_found)
+		return status_refuse(ch, CONCERN_START, CHANNEL_START_DELAYED,
+				     "the sink has written files that it has not committed to the table. Let it run "
+				     "for one more commit, and stop it again");
+	return OK;
+}
+
+int table_check_sink(struct channel *ch)
+{
+	json_t *positions = json_object();
+	char other[CHANNEL_NAME_MAX];
+	bool has_sink = find_positions(ch, positions, other);
+	int err = OK;
+
+	if (other[0])
+		err = status_refuse(ch, CONCERN_START, CHANNEL_START_DELAYED,
+				    "the sink's control topic is %s, and not %s. Name it in the channel's settings",
+				    other, ch->settings->control_topic);
+	else if (has_sink)
+		err = check_control_topic(ch, positions);
+	json_decref(positions);
+	return err;
+}

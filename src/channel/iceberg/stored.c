@@ -1,0 +1,217 @@
+/*
+ * stored.c - finds a channel's progress in its table, or the progress that another name has left there. See table.h.
+ *
+ * The last progress is a property of the table. Each snapshot of the channel has a summary that identifies its commit,
+ * and the whole progress in the header of its manifest list. So the metadata does not grow with the partitions, and
+ * after a rollback the earlier progress is there for as long as its snapshot is.
+ */
+#include <stdio.h>
+
+#include "auth/json.h"
+#include "base/minmax.h"
+#include "base/mutant.h"
+#include "base/strings.h"
+#include "channel/iceberg/metadata.h"
+#include "channel/iceberg/table.h"
+
+/* ---- the channel's own ---- */
+
+/* E_RANGE: the list has no progress, because an engine has written it anew. */
+static int read_from_list(struct channel *ch, const json_t *snapshot, struct progress *ret)
+{
+	const char *url = json_member_str(snapshot, "manifest-list").p;
+	struct buf content, text;
+
+	if (!url)
+		return E_RANGE;
+	buf_init(&content, MANIFEST_BYTES_MAX);
+	buf_init(&text, PROGRESS_BYTES_MAX);
+	int err = ch->ports.buckets->calls->get(ch->ports.buckets, url, &content, NULL, ch->why);
+
+	if (err == OK && !manifest_list_read_note(bytes_of_buf(&content), &text))
+		err = E_RANGE;
+	if (err == OK && !progress_read(str_of_bytes(bytes_of_buf(&text)), ret, ch->why))
+		err = E_BAD;
+	buf_release(&content);
+	buf_release(&text);
+	return err;
+}
+
+/* Results as read_from_list(). */
+static int read_from_snapshot(struct channel *ch, const json_t *snapshot, struct str summary,
+			      const struct progress *last, struct progress *ret)
+{
+	if (!progress_read_summary(summary, ret, ch->why))
+		return E_BAD;
+	/* A summary of format 1 is the whole progress. */
+	if (ret->positions_n > 0)
+		return OK;
+	if (strcmp(ret->delivery, last->delivery) == 0) {
+		progress_copy(ret, last);
+		return OK;
+	}
+	if (strcmp(ret->delivery, ch->base.delivery) == 0) {
+		progress_copy(ret, &ch->base);
+		return OK;
+	}
+	return read_from_list(ch, snapshot, ret);
+}
+
+/* Whether the table descends from the channel's last commit, although the snapshots between them have expired. */
+static bool descends_from(const json_t *table, const json_t *oldest, const struct progress *last)
+{
+	/* It was rolled back to before the channel's first commit. */
+	if (metadata_get_number(oldest, "sequence-number", 0) <= last->snapshot_sequence)
+		return false;
+	if (metadata_get_number(oldest, "parent-snapshot-id", NO_SNAPSHOT) != NO_SNAPSHOT)
+		return true;
+	/* Some catalogs forget an expired parent. But if the commit is still there, the table was replaced. */
+	return metadata_find_snapshot(table, last->snapshot_id) == NULL;
+}
+
+/* CREATE OR REPLACE begins a new history and keeps the properties. Its rows are usually a copy of the old ones. */
+static void note_lost_progress(const json_t *table, const json_t *oldest, const struct progress *last,
+			       struct stored *ret)
+{
+	bool is_newer = metadata_get_number(oldest, "sequence-number", 0) > last->snapshot_sequence;
+
+	memcpy(ret->lost_series, last->series, sizeof ret->lost_series);
+	if (last->number > 0 && is_newer && ret->rows != 0) {
+		progress_copy(&ret->replaced, last);
+		ret->rows_before = metadata_count_rows(metadata_find_snapshot(table, last->snapshot_id));
+	}
+}
+
+static int find_in_history(struct channel *ch, const json_t *table, const char *key, const struct progress *last,
+			   struct stored *ret)
+{
+	const json_t *ancestor = metadata_find_ancestor_with(table, key);
+	struct str summary = metadata_get_progress(ancestor, key);
+
+	if (mutant(IGNORES_ROLLBACK) && last->number > 0) {
+		progress_copy(&ret->progress, last);
+		return OK;
+	}
+	if (summary.len < 0) {
+		if (last->number > 0 && descends_from(table, ancestor, last))
+			progress_copy(&ret->progress, last);
+		else
+			note_lost_progress(table, ancestor, last, ret);
+		return OK;
+	}
+	int err = read_from_snapshot(ch, ancestor, summary, last, &ret->progress);
+
+	/* Someone may have removed the property. */
+	ret->last_number = max(ret->last_number, ret->progress.number);
+	if (err != E_RANGE)
+		return err;
+	memcpy(ret->lost_series, ret->progress.series, sizeof ret->lost_series);
+	progress_release(&ret->progress);
+	return OK;
+}
+
+/* Rows of a channel that has left no progress, as in a copy of its table, or rows of Iceberg's sink connector. */
+static bool may_have_records(const json_t *table, const struct stored *stored)
+{
+	if (stored->rows == 0 || stored->lost_series[0])
+		return false;
+	if (metadata_has_sink_commits(table))
+		return true;
+	return stored->channels_n == 0 && metadata_has_rows_with_column(table, ROWS_OFFSET_COLUMN);
+}
+
+int table_find_progress(struct channel *ch, const json_t *metadata, struct stored *ret)
+{
+	char name[CHANNEL_NAME_MAX + 1], key[PROGRESS_KEY_BYTES];
+	struct progress last = { 0 };
+
+	metadata_find_progress_name(metadata, ch->settings->name, name);
+	metadata_make_key(name, key);
+	struct str property = json_member_str(json_object_get(metadata, "properties"), key);
+
+	if (property.len >= 0 && !mutant(HAS_NO_PROPERTY) && !progress_read(property, &last, ch->why))
+		return E_BAD;
+	json_t *channels = metadata_list_channels(metadata);
+
+	ret->channels_n = json_array_size(channels);
+	json_decref(channels);
+	ret->last_number = last.number;
+	ret->rows = metadata_count_rows(metadata_find_snapshot(metadata, metadata_get_current_id(metadata)));
+	int err = find_in_history(ch, metadata, key, &last, ret);
+
+	progress_release(&last);
+	if (err == OK && ret->progress.number == 0 && may_have_records(metadata, ret))
+		(void)snprintf(ret->doubt_token, sizeof ret->doubt_token, "%s",
+			       json_member_str(metadata, "table-uuid").p);
+	if (err != OK)
+		stored_release(ret);
+	return err;
+}
+
+/* ---- that of another name ---- */
+
+/* Of several, the one that has committed last. ret is "" if none has read this topic. */
+static int find_predecessor(struct channel *ch, char ret[CHANNEL_NAME_MAX + 1])
+{
+	json_t *metadata = json_incref(table_of(ch)->metadata), *names = metadata_list_channels(metadata);
+	int64_t newest = -1;
+	int err = OK;
+
+	ret[0] = 0;
+	for (size_t i = 0; err == OK && i < json_array_size(names); i++) {
+		const char *name = json_string_value(json_array_get(names, i));
+		char key[PROGRESS_KEY_BYTES];
+		struct progress other;
+		bool is_same = false;
+
+		/* A link would replace the channel's own property. */
+		if (strcmp(name, ch->settings->name) == 0)
+			continue;
+		metadata_make_key(name, key);
+		/* What cannot be read may be about this topic, so the channel must not start beside it. */
+		if (!progress_read(json_member_str(json_object_get(metadata, "properties"), key), &other, ch->why))
+			err = status_refuse(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_UNUSABLE,
+					    "the table's property %s is damaged, or from a later release", key);
+		else if (other.snapshot_sequence > newest)
+			err = history_is_same_topic(ch, &other, &is_same);
+		if (is_same) {
+			newest = other.snapshot_sequence;
+			memcpy(ret, name, strlen(name) + 1);
+		}
+		progress_release(&other);
+	}
+	json_decref(names);
+	json_decref(metadata);
+	return err;
+}
+
+/*
+ * The channel does not copy the other's progress, but links to it. Both then commit under one name, as two processes of
+ * one channel do, so no record is doubled even if the other one still runs.
+ */
+int table_inherit(struct channel *ch)
+{
+	struct table *table = table_of(ch);
+	char name[CHANNEL_NAME_MAX + 1], key[PROGRESS_KEY_BYTES];
+	json_t *metadata = NULL;
+
+	if (!table->metadata || mutant(IGNORES_OTHER_NAMES))
+		return OK;
+	int err = find_predecessor(ch, name);
+
+	if (err != OK || !name[0])
+		return err;
+	(void)snprintf(table->uuid, sizeof table->uuid, "%s", json_member_str(table->metadata, "table-uuid").p);
+	json_t *request = table_begin_request(ch, true);
+
+	metadata_make_key(ch->settings->name, key);
+	table_add_update(request, json_pack("{ss s{so}}", "action", "set-properties", "updates", key,
+					    progress_format_link(name)));
+	err = ch->ports.catalog->calls->commit(ch->ports.catalog, request, &metadata, ch->why);
+	json_decref(request);
+	json_decref(metadata);
+	if (err != OK)
+		return status_fail_port(ch, CONCERN_COMMIT, CHANNEL_CATALOG_UNAVAILABLE, err);
+	ch->ports.host->log(ch->ports.host, "the channel continues where another has stopped", name, NULL);
+	return E_CONFLICT;
+}

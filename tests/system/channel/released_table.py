@@ -1,0 +1,71 @@
+"""A table as the channel of release 0.6.0 leaves it: with a hole in its history, and with dead letters.
+
+    MOLDAU_BUILD=BUILD-OF-0.6.0 PYTHONPATH=tests/system python3 tests/system/channel/released_table.py
+
+writes it anew. It has ten rows, and three letters of records whose field had become a double.
+"""
+
+import base64
+import gzip
+import json
+import struct
+import tempfile
+from pathlib import Path
+
+from channel_process import Channel
+from lake_mock import LakeMock
+from lake_table import Change
+from topic_traffic import produce
+
+from cluster import Cluster, wait_for
+from schema_registry import Registry, framed
+
+FILE = Path(__file__).with_name("released_table.json.gz")
+TOPIC, TABLE, TIME_MS = "released", "db.released", 1790000000000
+
+
+def register(registry):
+    """Returns the records of the topic. Their times are fixed, so that a later topic has the same ones."""
+    old, new = (registry.add(subject, {"type": "record", "name": "R", "fields": [{"name": "n", "type": kind}]})
+                for subject, kind in ((f"{TOPIC}-value", "int"), ("later", "double")))
+    values = [framed(old, bytes([2 * n])) for n in range(10)]
+    values[1:1] = [framed(new, struct.pack("<d", n + 0.5)) for n in range(3)]
+    return [{"value": value, "timestamp": TIME_MS} for value in values]
+
+
+def make_settings(lake, registry):
+    return lake.storage_settings() | lake.catalog_settings(TABLE) | {
+        "value.converter": "schema", "schema.registry.url": registry.url}
+
+
+def load(lake):
+    saved = json.loads(gzip.decompress(FILE.read_bytes()))
+    lake.namespaces.add("db")
+    lake.tables[TABLE] = saved["metadata"]
+    lake.contents |= {url: base64.b64decode(content) for url, content in saved["objects"].items()}
+
+
+def write(cluster, lake, registry, directory):
+    cluster.moldau("topics", "create", TOPIC, "--config", "retention.ms=-1")
+    records = register(registry)
+    settings = make_settings(lake, registry) | {"iceberg.snapshot.retention.seconds": 1}
+    channel = Channel(directory, cluster.bootstrap, TOPIC, settings).start()
+    for end, record in enumerate(records, 1):
+        produce(cluster.bootstrap, TOPIC, [record])
+        channel.wait_status("it is delivered", lambda s, end=end: s["rows"] + s["dead_letters"] == end)
+        if end == 6:
+            lake.commit_same_files(TABLE, {})
+    wait_for("snapshots have expired", lambda: len(lake.table(TABLE)["snapshots"]) <= 6, 120)
+    channel.stop()
+    objects = {url: base64.b64encode(content).decode() for url, content in lake.objects().items()}
+    FILE.write_bytes(gzip.compress(json.dumps({"metadata": lake.table(TABLE), "objects": objects}).encode(), mtime=0))
+
+
+if __name__ == "__main__":
+    Change.takes_several_ids = True
+    broker = Cluster(workers=1).start()
+    try:
+        with LakeMock() as mock, Registry() as schemas, tempfile.TemporaryDirectory() as temporary:
+            write(broker, mock, schemas, temporary)
+    finally:
+        broker.finish()
