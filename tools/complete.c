@@ -109,6 +109,7 @@ static const struct {
 	{ "* --output", NULL, "table json" },
 	{ "channels --@(start|from)", NULL, "earliest latest" },
 	{ "channels --values", NULL, "raw string json schema" },
+	{ "channels --keys", NULL, "raw schema" },
 	{ "channels --partition", NULL, "hour day none" },
 	{ "channels --format", NULL, "records parquet" },
 	{ "channels --compression", NULL, "none gzip snappy zstd" },

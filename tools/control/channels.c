@@ -192,13 +192,14 @@ static void show_progress(struct progress *progress, const json_t *channel)
 }
 
 /* *ret is its new description, or NULL if it is gone. */
-static int wait_while_in_state(const struct channels_command *cmd, const char *state, json_t **ret)
+static int wait_while(const struct channels_command *cmd, bool (*holds)(const json_t *channel, const char *state),
+		      const char *state, json_t **ret)
 {
 	struct progress progress = { .shown = time(NULL) };
 	time_t deadline = time(NULL) + cmd->client.timeout_s;
 	int status;
 
-	while ((status = fetch_channel(cmd, ret)) == CLI_OK && is_in_state(*ret, state)) {
+	while ((status = fetch_channel(cmd, ret)) == CLI_OK && holds(*ret, state)) {
 		show_progress(&progress, *ret);
 		json_decref(*ret);
 		*ret = NULL;
@@ -234,7 +235,7 @@ static int follow_change(const struct channels_command *cmd, const char *state)
 {
 	bool waits = !cli_has(cmd->cli, "no-wait");
 	json_t *channel = NULL;
-	int status = waits ? wait_while_in_state(cmd, state, &channel) : fetch_channel(cmd, &channel);
+	int status = waits ? wait_while(cmd, is_in_state, state, &channel) : fetch_channel(cmd, &channel);
 
 	if (status != CLI_OK)
 		return status;
@@ -252,7 +253,7 @@ static int follow_change(const struct channels_command *cmd, const char *state)
 static int await_deletion(const struct channels_command *cmd)
 {
 	json_t *channel = NULL;
-	int status = wait_while_in_state(cmd, "DELETING", &channel);
+	int status = wait_while(cmd, is_in_state, "DELETING", &channel);
 
 	json_decref(channel);
 	return status;
@@ -265,6 +266,8 @@ static bool is_replaceable(const json_t *channel)
 {
 	if (is_in_state(channel, "FAILED") || is_in_state(channel, "DELETING"))
 		return true;
+	if (is_in_state(channel, "SUSPENDED"))
+		return strcmp(record_text(channel, "moldau.problem.code"), "DESTINATION_HAS_ROWS") == 0;
 	return is_in_state(channel, "CREATING") && record_get(channel, "moldau.problem");
 }
 
@@ -376,6 +379,53 @@ static int resume_channel(const struct channels_command *cmd)
 	return status == CLI_OK ? follow_change(cmd, "UPDATING") : status;
 }
 
+static bool has_redelivered(const json_t *channel)
+{
+	const char *token = record_text(channel, "moldau.redelivery");
+
+	return token[0] && strcmp(token, record_text(channel, "moldau.status.redelivery_token")) == 0;
+}
+
+static bool is_redelivering(const json_t *channel, const char *state)
+{
+	return is_in_state(channel, state) || (is_in_state(channel, "ACTIVE") && !has_redelivered(channel));
+}
+
+static int report_redelivery(const struct channels_command *cmd, json_t *channel)
+{
+	const char *refusal = record_text(channel, "moldau.status.redelivery_refusal");
+	long long letters = record_int(channel, "moldau.status.dead_letters");
+	long long redelivered = record_int(channel, "moldau.status.redelivered");
+
+	if (!has_redelivered(channel) || refusal[0]) {
+		cli_error("the dead letters were not delivered",
+			  has_redelivered(channel) ? refusal : record_text(channel, "moldau.problem.message"), NULL);
+		return CLI_FAILED;
+	}
+	if (cli_json(cmd->cli))
+		show_channel(cmd, channel);
+	else
+		printf("%lld of %lld dead letters are rows now, and %lld are not\n", redelivered, letters,
+		       letters - redelivered);
+	return CLI_OK;
+}
+
+static int redeliver_letters(const struct channels_command *cmd)
+{
+	json_t *channel = NULL;
+	int status = change_channel(cmd, "PUT", "/redeliver", json_object());
+
+	if (status != CLI_OK)
+		return status;
+	if (cli_has(cmd->cli, "no-wait"))
+		return follow_change(cmd, "UPDATING");
+	status = wait_while(cmd, is_redelivering, "UPDATING", &channel);
+	if (status == CLI_OK)
+		status = channel ? report_redelivery(cmd, channel) : report_missing(cmd);
+	json_decref(channel);
+	return status;
+}
+
 static int delete_channel(const struct channels_command *cmd)
 {
 	bool waits = !cli_has(cmd->cli, "no-wait");
@@ -399,11 +449,15 @@ static const struct cli_option options[] = {
 	{ "topic", true, "NAME", "create, list: the topic" },
 	{ "iceberg", true, "URL", "create: the REST catalog (default the control plane's)" },
 	{ "table", true, "NAMESPACE.TABLE", "create: the Iceberg table, which is created if it does not exist" },
+	{ "table-location", true, "s3://BUCKET/PREFIX", "create: of a new table (default the catalog's choice)" },
 	{ "s3", true, "s3://BUCKET/PREFIX", "create: write objects there, instead of a table" },
 	{ "start", true, "WHERE", "create: earliest (default) or latest" },
+	{ "start-group", true, "GROUP", "create: start at its offsets; that of a connector is connect-NAME" },
+	{ "sink-control-topic", true, "NAME", "create: of the Iceberg sink with that group (default control-iceberg)" },
 	{ "freshness", true, "SECONDS", "create, update: how long a record may wait, 1 to 900 (default 60)" },
 	{ "values", true, "KIND", "create: raw, string, json or schema (default schema if the topic has a subject)" },
-	{ "subject", true, "NAME", "create: all values have the latest schema of this subject" },
+	{ "keys", true, "KIND", "create: raw or schema (default schema if values are, and TOPIC-key is a subject)" },
+	{ "subject", true, "NAME", "create: values that name no schema have the latest of this subject" },
 	{ "schema", true, "FILE", "create: all values have the schema in this .avsc, .proto or .json file" },
 	{ "message", true, "NAME", "create: the message of a Protobuf schema (default its first)" },
 	{ "no-evolution", false, NULL, "create: a new schema adds no columns" },
@@ -432,7 +486,7 @@ static const struct cli_option options[] = {
 	{ "catalog-ca", true, "FILE", "create, update: the CA of the catalog (default the system's)" },
 	{ "no-maintenance", false, NULL, "create: the catalog expires snapshots and removes orphans itself" },
 	{ "from", true, "WHERE", "resume: after a change of the topic: earliest, latest, or a time such as 2h (ago)" },
-	{ "no-wait", false, NULL, "create, update, resume, delete: return once the request is accepted" },
+	{ "no-wait", false, NULL, "all that change it: return once the request is accepted" },
 	{ "endpoint-url", true, "URL", "the control plane (default $AWS_ENDPOINT_URL, or http://127.0.0.1:9080)" },
 	{ "ca-bundle", true, "FILE", "the CA of an https endpoint (default $AWS_CA_BUNDLE, or the system's)" },
 	{ "output", true, "FORMAT", "table (default) or json" },
@@ -468,6 +522,7 @@ int cmd_channels(int argc, char **argv)
 		{ "describe", 1, 1, "NAME" },
 		{ "update", 1, 1, "NAME" },
 		{ "resume", 1, 1, "NAME" },
+		{ "redeliver", 1, 1, "NAME" },
 		{ "delete", 1, 1, "NAME" },
 	};
 	static int (*const run[])(const struct channels_command *cmd) = {
@@ -476,13 +531,14 @@ int cmd_channels(int argc, char **argv)
 		describe_channel,
 		update_channel,
 		resume_channel,
+		redeliver_letters,
 		delete_channel,
 	};
 	static struct channels_command cmd;	/* stays reachable when a wrong option ends the program */
 	struct cli c;
 
 	if (!cli_parse(&c, "moldau channels",
-		       "moldau channels create|list|describe|update|resume|delete [NAME] [OPTION]...\n\n"
+		       "moldau channels create|list|describe|update|resume|redeliver|delete [NAME] [OPTION]...\n\n"
 		       "  moldau channels create orders-lake --cluster shop --topic orders \\\n"
 		       "      --iceberg http://catalog:8181 --table sales.orders\n"
 		       "  moldau channels create archive --cluster shop --topic orders --s3 s3://archive/orders\n"

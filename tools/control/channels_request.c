@@ -116,10 +116,13 @@ static void add_key(const struct cli *c, const struct aws_settings *aws, const c
 	set_text(storage, "accessKeyId", aws->access_key);
 	set_text(storage, "secretAccessKey", aws->secret);
 	set_text(storage, "sessionToken", aws->session_token);
+	/* Nobody has chosen this key, and the user of a catalog that vends keys has none for the bucket. */
+	if (!profile && cli_has(c, "iceberg"))
+		json_object_set_new(storage, "vendedFallback", json_true());
 	if (!profile)
-		printable_line(stderr, "note: the bucket is given the same access key as the control plane, %s; "
+		printable_line(stderr, "note: the bucket is given the same access key as the control plane, %s%s; "
 				       "--s3-profile or --s3-access-key chooses another",
-			       aws->access_key);
+			       aws->access_key, cli_has(c, "iceberg") ? ", or the catalog's if it refuses that" : "");
 	if (aws->session_token[0])
 		fputs("note: the bucket's key is temporary; replace it with \"moldau channels update\" in time\n",
 		      stderr);
@@ -176,6 +179,7 @@ static json_t *build_catalog(const struct cli *c)
 
 	set_text(catalog, "url", cli_value(c, "iceberg", NULL));
 	set_text(catalog, "warehouse", cli_value(c, "warehouse", NULL));
+	set_text(catalog, "tableLocation", cli_value(c, "table-location", NULL));
 	if (cli_has(c, "no-maintenance"))
 		json_object_set_new(catalog, "maintenance", json_false());
 	add_catalog_login(c, catalog);
@@ -205,6 +209,8 @@ static json_t *build_s3_destination(const struct cli *c, json_t *extension)
 {
 	static const char *const of_tables[] = {
 		"iceberg",
+		"table-location",
+		"sink-control-topic",
 		"warehouse",
 		"partition",
 		"partition-column",
@@ -235,6 +241,7 @@ static json_t *build_iceberg_destination(const struct cli *c, json_t *extension)
 {
 	static const char *const of_objects[] = { "format", "key-template", "storage-class", NULL };
 	static const char *const of_catalogs[] = {
+		"table-location",
 		"warehouse",
 		"no-maintenance",
 		"catalog-token",
@@ -318,6 +325,24 @@ static const char *add_values(const struct cli *c, json_t *extension)
 
 /* ---- requests ---- */
 
+static void add_start(const struct cli *c, json_t *extension)
+{
+	static const char *const of_groups[] = { "sink-control-topic", NULL };
+	static const char *const of_times[] = { "start", NULL };
+
+	if (!cli_has(c, "start-group")) {
+		refuse_given(c, of_groups, "needs --start-group");
+		set_choice(extension, "start", choose(c, "start", "earliest|latest", "earliest"));
+		return;
+	}
+	refuse_given(c, of_times, "contradicts --start-group");
+	/* An unset variable in a script would otherwise make the channel skip all that the topic has. */
+	if (!cli_value(c, "start-group", "")[0])
+		refuse("--start-group needs the name of a group", NULL, NULL);
+	set_text(extension, "startGroup", cli_value(c, "start-group", NULL));
+	set_text(extension, "sinkControlTopic", cli_value(c, "sink-control-topic", NULL));
+}
+
 json_t *channels_build_create_request(const struct channels_command *cmd)
 {
 	const struct cli *c = cmd->cli;
@@ -331,7 +356,8 @@ json_t *channels_build_create_request(const struct channels_command *cmd)
 	json_t *extension = json_object();
 	json_t *destination = is_s3 ? build_s3_destination(c, extension) : build_iceberg_destination(c, extension);
 
-	set_choice(extension, "start", choose(c, "start", "earliest|latest", "earliest"));
+	add_start(c, extension);
+	set_choice(extension, "keys", choose(c, "keys", "raw|schema", NULL));
 	if (cli_has(c, "memory-mib"))
 		json_object_set_new(extension, "memoryBytes",
 				    json_integer(cli_number(c, "memory-mib", 0, 4, 1024) << 20));

@@ -113,6 +113,8 @@ void channels_print_description(const json_t *channel)
 		       (long long)channel_destination_get_freshness_s(channel_request_destination(channel)));
 	print_line("rows", format_count(channel, "rows", room));
 	print_line("dead letters", format_count(channel, "dead_letters", room));
+	if (record_int(channel, "moldau.status.redelivered") > 0)
+		print_line("redelivered", format_count(channel, "redelivered", room));
 	if (record_int(channel, "moldau.status.missed_offsets") > 0)
 		print_line("missed", format_count(channel, "missed_offsets", room));
 	print_line("arn", record_text(channel, "channelArn"));

@@ -161,6 +161,7 @@ static const struct route routes[] = {
 	/* Not in MSK's API. */
 	{ "UpdateChannel", "PUT", "/v1/clusters/*/channels/*/resume", handle_resume_channel, "clusterArn",
 	  resume_channel_shape },
+	{ "UpdateChannel", "PUT", "/v1/clusters/*/channels/*/redeliver", handle_redeliver_channel, "clusterArn", NULL },
 	{ "ListClustersV2", "GET", "/moldau/v1/dev-cluster", handle_describe_dev_cluster, NULL, NULL },
 	{ "moldau:AttachCluster", "POST", "/moldau/v1/attached-clusters", handle_attach_cluster, NULL,
 	  attach_cluster_shape },

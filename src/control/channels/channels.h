@@ -9,6 +9,7 @@
  *   usesDefaults   true: it writes with the operator's endpoints and credentials (defaults.h)
  *   foundSubject   with moldau.columns AUTO, once the registry has said whether it has the topic's subject
  *   resume         { token, from } of the last resumption
+ *   redelivery     the token of the last request to deliver its dead letters again
  */
 #ifndef CONTROL_CHANNELS_CHANNELS_H
 #define CONTROL_CHANNELS_CHANNELS_H

@@ -19,6 +19,7 @@
 
 #define FILE_BYTES_MAX (4u << 20)	/* more than a record can fill, with every character escaped */
 #define ENUMERATION_BYTES 32
+#define SETTING_NAME_BYTES 64
 
 struct builder {
 	const struct control *control;
@@ -63,21 +64,44 @@ static void set_enumeration(struct builder *b, const char *name, const char *val
 
 /* ---- the topic ---- */
 
+/* Sets PREFIXusername and PREFIXpassword, for a user that may read only this topic and this group. */
+static bool add_user(struct builder *b, const struct cluster *cluster, const char *prefix, const char *topic,
+		     const char *group)
+{
+	json_t *user = json_sprintf(READER_CHANNEL_PREFIX "%s:%s:%s", channel_get_id(b->record), topic, group);
+	char key[READER_KEY_BYTES], password[2 * READER_KEY_BYTES], name[SETTING_NAME_BYTES];
+
+	snprintf(name, sizeof name, "%susername", prefix);
+	set_new(b, name, user);
+	if (!credentials_format_reader_key(cluster, json_string_value(user), key))
+		return false;
+	record_hex(key, strlen(key), password);		/* a client's file has this mechanism's key in hexadecimal */
+	snprintf(name, sizeof name, "%spassword", prefix);
+	set_text(b, name, password);
+	return true;
+}
+
+static bool add_users(struct builder *b, const struct cluster *cluster)
+{
+	const char *topic = channel_get_topic(b->record), *start_group = channel_request_get_start_group(b->request);
+	const char *control_topic = channel_request_find_control_topic(b->request);
+
+	if (start_group[0] && !add_user(b, cluster, "start.sasl.", topic, start_group))
+		return false;
+	if (control_topic && !add_user(b, cluster, "start.control.sasl.", control_topic, start_group))
+		return false;
+	return add_user(b, cluster, "sasl.", topic, json_string_value(json_object_get(b->settings, "group.id")));
+}
+
 /* The replication listener is open whatever the cluster's clients use, so no change of security shuts a channel out. */
 static int add_login(struct builder *b, const struct cluster *cluster, char *why)
 {
-	json_t *user = json_sprintf(READER_CHANNEL_PREFIX "%s:%s:" CHANNEL_GROUP_PREFIX "%s", channel_get_id(b->record),
-				    channel_get_topic(b->record), channel_get_name(b->record));
-	char key[READER_KEY_BYTES], password[2 * READER_KEY_BYTES];
 	bool encrypts = listeners_encrypt_replication(cluster_get_spec(cluster));
 
-	set_new(b, "sasl.username", user);
-	if (!credentials_format_reader_key(cluster, json_string_value(user), key)) {
+	if (!add_users(b, cluster)) {
 		snprintf(why, CONTROL_WHY_BYTES, "the quorum of the cluster has not responded yet");
 		return E_AGAIN;
 	}
-	record_hex(key, strlen(key), password);		/* a client's file has this mechanism's key in hexadecimal */
-	set_text(b, "sasl.password", password);
 	set_text(b, "sasl.mechanism", sasl_mechanism_name(SASL_BROKER));
 	set_text(b, "security.protocol", encrypts ? "SASL_SSL" : "SASL_PLAINTEXT");
 	set_new(b, "bootstrap.servers", cluster_connect_string(cluster, NODE_BROKER, PORT_REPLICATION));
@@ -100,6 +124,11 @@ static int add_source(struct builder *b, const struct cluster *cluster, char *wh
 	set_text(b, "topic", channel_get_topic(b->record));
 	set_new(b, "group.id", json_sprintf(CHANNEL_GROUP_PREFIX "%s", channel_get_name(b->record)));
 	set_enumeration(b, "start", start[0] ? start : "LATEST");
+	if (channel_request_json_start_group(b->request))
+		set_text(b, "start", "group");
+	set_text(b, "start.group", channel_request_get_start_group(b->request));
+	set_text(b, "start.control.topic", channel_request_find_control_topic(b->request));
+	set_text(b, "redeliver.token", channel_get_redelivery(b->record));
 	set_text(b, "resume.token", channel_get_resume_token(b->record));
 	set_enumeration(b, "resume.from", channel_get_resume_from(b->record));
 	if (cluster)
@@ -164,6 +193,20 @@ static int add_converter(struct builder *b, char *why)
 	return OK;
 }
 
+/* Unless the request says otherwise, keys are decoded if values are, by the same registry. */
+static int add_key_converter(struct builder *b, char *why)
+{
+	const char *keys = channel_request_get_keys(b->request);
+
+	if (strcmp(keys, "SCHEMA") == 0) {
+		set_text(b, "key.converter", "schema");
+		return add_registry(b, why);
+	}
+	if (!keys[0] && json_object_get(b->settings, "schema.registry.url"))
+		set_text(b, "key.converter", "auto");
+	return OK;
+}
+
 /* ---- the destination ---- */
 
 static void add_objects(struct builder *b, const json_t *s3)
@@ -204,6 +247,8 @@ static void add_own_storage(struct builder *b, const json_t *storage)
 	set_text(b, DEFAULTS_ENDPOINT, record_text(storage, "endpointUrl"));
 	set_text(b, "storage.s3.region", record_text(storage, "region"));
 	set_boolean(b, "storage.s3.path.style.access.enabled", record_get(storage, "pathStyle"));
+	if (channel_request_get_iceberg(b->request))
+		set_boolean(b, "iceberg.vended.fallback", record_get(storage, "vendedFallback"));
 	set_file(b, "storage.s3.ca.file", record_text(storage, "trustedCertificates"));
 	if (!token[0]) {
 		set_text(b, "storage.aws.access.key.id", key);
@@ -219,6 +264,7 @@ static void add_own_catalog(struct builder *b, const json_t *catalog)
 {
 	set_text(b, DEFAULTS_CATALOG, record_text(catalog, "url"));
 	set_text(b, "iceberg.warehouse", record_text(catalog, "warehouse"));
+	set_text(b, "iceberg.location", record_text(catalog, "tableLocation"));
 	set_text(b, "iceberg.token", record_text(catalog, "token"));
 	set_text(b, "iceberg.oauth.credential", record_text(catalog, "oauthCredential"));
 	set_text(b, "iceberg.oauth.url", record_text(catalog, "oauthUrl"));
@@ -281,6 +327,8 @@ int channel_configuration_build(const struct managed_channel *channel, json_t **
 
 	if (err == OK)
 		err = add_converter(&b, why);
+	if (err == OK)
+		err = add_key_converter(&b, why);
 	if (err == OK)
 		err = add_source(&b, channels_find_cluster(channel), why);
 	if (err == OK)

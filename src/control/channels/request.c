@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "channel/settings.h"
+
 #define NAME_CHARS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-"
 #define BUCKET_CHARS_MAX 63
 
@@ -104,7 +106,18 @@ bool channel_request_has_schema(const json_t *request)
 
 bool channel_request_needs_registry(const json_t *request)
 {
+	if (strcmp(channel_request_get_keys(request), "SCHEMA") == 0)
+		return true;
 	return channel_request_has_schema(request) && !channel_request_json_schema_definition(request);
+}
+
+const char *channel_request_find_control_topic(const json_t *request)
+{
+	if (!channel_request_json_start_group(request) || !channel_request_get_iceberg(request))
+		return NULL;
+	if (channel_request_json_control_topic(request))
+		return channel_request_get_control_topic(request);
+	return SINK_CONTROL_TOPIC;
 }
 
 /* Only what is named here leaves the store, so a member that is added later stays hidden. */
@@ -121,11 +134,11 @@ static json_t *copy_members(const json_t *from, const char *const *names)
 json_t *channel_request_show_extension(const json_t *request)
 {
 	static const char *const own[] = { "start", "format", "columns", "partition", "partitionColumn", "memoryBytes",
-					   NULL };
+					   "keys", "startGroup", "sinkControlTopic", NULL };
 	static const char *const schema[] = { "subject", "type", "message", NULL };
 	static const char *const storage[] = { "endpointUrl", "region", "pathStyle", "accessKeyId", NULL };
 	static const char *const catalog[] = { "url", "warehouse", "oauthUrl", "oauthScope", "signingName",
-					       "maintenance", NULL };
+					       "maintenance", "tableLocation", NULL };
 	json_t *shown = json_pack("{s:o*, s:o*, s:o*}",
 				  "schema", copy_members(channel_request_get_schema(request), schema),
 				  "storage", copy_members(channel_request_get_storage(request), storage),

@@ -27,6 +27,8 @@ const char *channel_request_find_subject(const json_t *request);
 /* Whether values become columns. With moldau.columns AUTO this is false, and the registry decides. */
 bool channel_request_has_schema(const json_t *request);
 bool channel_request_needs_registry(const json_t *request);
+/* Of the Iceberg sink whose group it may start at. NULL: it starts at no group, or writes no table. */
+const char *channel_request_find_control_topic(const json_t *request);
 
 /* A new object: the member `moldau` without its secrets, certificates and schema. */
 json_t *channel_request_show_extension(const json_t *request);

@@ -148,6 +148,36 @@ def test_one_line_and_an_aws_profile_make_a_table_and_the_deletion_commits_what_
 
 
 @isolated
+def test_the_command_starts_at_a_sinks_group_on_a_secured_cluster_and_delivers_letters_later():
+    def channels(*arguments):
+        result = channels_command(plane, *arguments, "--cluster", "shop", AWS_ENDPOINT_URL_S3=lake.store_url)
+        assert result.returncode == 0, result
+        return result.stdout
+
+    with LakeMock(vends=True) as lake, Registry() as registry, ControlPlane() as plane:
+        create_cluster(plane, "orders", "control-iceberg", EncryptionInfo=TLS, ClientAuthentication={"Sasl": IAM})
+        assert plane.clusters("set-registry", "shop", registry.url).returncode == 0
+        registry.add("orders-value", ORDER, "JSON")
+        table = "--iceberg", lake.catalog_url, "--warehouse", WAREHOUSE, "--table", "sales.orders", "--freshness", "1"
+        table += "--s3-region", REGION
+        channels("create", "sink", "--topic", "control-iceberg", *table)
+        channels("delete", "sink")
+        lake.commit_same_files("sales.orders", {"kafka.connect.offsets.control-iceberg.connect-old": '{"0": 0}'})
+        produce(plane, range(2), "--cluster", "shop")
+        moldau(plane, "groups", "reset", "connect-old", "--topic", "orders", "--to-latest", "--cluster", "shop")
+        # The schemas 2 and 3 do not exist yet.
+        moldau(plane, "produce", "orders", "--cluster", "shop",
+               stdin="".join(f"\0\0\0\0{chr(schema_id)}{format_order(2)}\n" for schema_id in (1, 2, 3)))
+        channels("create", "lake", "--topic", "orders", "--start-group", "connect-old", "--keys", "schema", *table)
+        wait_for("the letters", lambda: json.loads(channels("describe", "lake", "--output", "json"))
+                 ["moldau"]["status"]["dead_letters"] == 2, 60)
+        assert count_rows(lake, "sales.orders") == 1
+        registry.add("other", ORDER | {"description": "later"}, "JSON")
+        assert channels("redeliver", "lake") == "1 of 2 dead letters are rows now, and 1 are not\n"
+        assert count_rows(lake, "sales.orders") == 2
+
+
+@isolated
 def test_a_channel_outlives_new_certificates_and_a_change_of_security():
     with LakeMock() as lake, ControlPlane(*operators_defaults(lake), "--certificate-lifetime-s", "30") as plane:
         cluster = create_cluster(plane, "orders", EncryptionInfo=TLS, ClientAuthentication={"Sasl": IAM})

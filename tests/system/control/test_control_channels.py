@@ -201,6 +201,11 @@ def check_invalid_requests(cluster):
         (raw, "moldau.schema", {"definition": 'import "../../a.proto";', "type": "PROTOBUF"}, 400, "cannot import"),
         (iceberg, "moldau.storage", STORAGE, 400, "its own moldau.catalog"),
         (iceberg, "moldau.catalog.url", "http://me:secret@127.0.0.1:3/", 400, "without a user name"),
+        (iceberg, "moldau", {"start": "LATEST", "startGroup": "g"}, 400, "Give either"),
+        (iceberg, "moldau", {"startGroup": "g", "sinkControlTopic": "a:b"}, 400, "a topic's name"),
+        (s3, "moldau", {"startGroup": "g", "sinkControlTopic": "c"}, 400, "only for an Iceberg channel"),
+        (iceberg, "moldau.catalog", {"url": OWN, "tableLocation": "/etc"}, 400, "tableLocation must be"),
+        (iceberg, "moldau.catalog", {"url": OWN, "tableLocation": "s3://lake/tier/cold/t"}, 400, "Tiered storage"),
         (iceberg, "icebergDestinationConfiguration.appendOnly", False, 400, "not supported"),
         (iceberg, f"{table}.destinationTableName", "../x", 400, "destinationTableName may have"),
     ]:
@@ -256,6 +261,10 @@ def check_callers(plane, cluster):
     assert is_refused(post(cluster, s3_request(cluster, "elsewhere"), team), 403, "s3:PutObject")
     assert is_refused(post(cluster, iceberg_request(cluster, "lake"), team), 403, "glue:UpdateTable")
     assert is_refused(post(cluster, {**wanted, "moldau": {"storage": STORAGE}}, team), 403, "moldau:SetChannelEndpoint")
+    assert is_refused(post(cluster, {**wanted, "moldau": {"startGroup": "g"}}, team), 403, "DescribeGroup")
+    taker = plane.create_key("taker", [*statements, allow(["kafka-cluster:DescribeGroup", "glue:UpdateTable"])])
+    assert is_refused(post(cluster, {**iceberg_request(cluster, "lake"), "moldau": {"startGroup": "g"}}, taker), 403,
+                      "control-iceberg")
     channel = Channel(cluster, {**wanted, "tags": {"team": "a"}}, team)
     tagged = plane.create_key("tagged", [{**allow("kafka:*Channel", "arn:aws:kafka:*:*:channel/shop/*/team/*"),
                                           "Condition": {"StringEquals": {"aws:ResourceTag/team": "a"}}}])

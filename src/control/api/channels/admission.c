@@ -45,6 +45,26 @@ static bool authorize_defaults(struct call *call, const json_t *request)
 	return authorize_table(call, channel_request_table(request));
 }
 
+static bool authorize_resource(struct call *call, const char *action, const char *type, const char *name)
+{
+	json_t *arn = channel_format_arn(call, type, name);
+	bool is_allowed = call_authorize(call, action, json_string_value(arn));
+
+	json_decref(arn);
+	return is_allowed;
+}
+
+/* The channel's status would otherwise tell the caller about another team's group and topic. */
+static bool authorize_start(struct call *call, const json_t *request)
+{
+	const char *group = channel_request_get_start_group(request);
+	const char *control_topic = channel_request_find_control_topic(request);
+
+	if (group[0] && !authorize_resource(call, "kafka-cluster:DescribeGroup", "group", group))
+		return false;
+	return !control_topic || authorize_resource(call, "kafka-cluster:ReadData", "topic", control_topic);
+}
+
 /* serviceExecutionRoleArn is only stored, so the caller needs what the channel will use. */
 static bool authorize_use(struct call *call, const json_t *record)
 {
@@ -54,6 +74,8 @@ static bool authorize_use(struct call *call, const json_t *record)
 	if (!call_authorize(call, "kafka-cluster:Connect", channel_get_cluster_arn(record)))
 		return false;
 	if (!call_authorize(call, "kafka-cluster:ReadData", channel_topic_get_arn(channel_request_topic(request))))
+		return false;
+	if (!authorize_start(call, request))
 		return false;
 	if (role[0] && !call_check_not_denied(call, "iam:PassRole", role))
 		return false;
@@ -185,6 +207,10 @@ bool channel_check_room(struct call *call, const json_t *record)
 	if (!check_outside_tiered_storage(call, channel_request_format_location(request)))
 		return false;
 	if (!check_outside_tiered_storage(call, channel_request_format_letters_location(request)))
+		return false;
+	json_t *table_location = record_get(channel_request_get_catalog(request), "tableLocation");
+
+	if (!check_outside_tiered_storage(call, json_incref(table_location)))
 		return false;
 	return check_limits(call, record);
 }

@@ -1,4 +1,4 @@
-/* channel_routes.h - MSK's five calls for channels, and Moldau's call that resumes one. */
+/* channel_routes.h - MSK's five calls for channels, and Moldau's own for them. */
 #ifndef CONTROL_API_CHANNEL_ROUTES_H
 #define CONTROL_API_CHANNEL_ROUTES_H
 
@@ -17,8 +17,11 @@ void handle_describe_channel(struct call *call);
 /* Responds with the ARN under which the brokers of `moldau dev` have their channels. */
 void handle_describe_dev_cluster(struct call *call);
 void handle_list_channels(struct call *call);
+void handle_redeliver_channel(struct call *call);
 void handle_resume_channel(struct call *call);
 void handle_update_channel(struct call *call);
+/* A new string: the ARN of a resource of the call's cluster. */
+json_t *channel_format_arn(const struct call *call, const char *type, const char *name);
 
 /* Where a check returns false, the call has failed. */
 

@@ -7,6 +7,7 @@
 #include "control/api/channels/channel_routes.h"
 #include "control/channels/request.h"
 #include "store/settings.h"
+#include "wire/topic_name.h"
 
 #define DIGITS "0123456789"
 #define NAME_CHARS DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz_-"
@@ -84,7 +85,7 @@ static bool check_storage(struct call *call, const json_t *storage)
 
 static bool check_catalog(struct call *call, const json_t *catalog)
 {
-	static const char *const words[] = { "token", NULL };
+	static const char *const words[] = { "token", "tableLocation", NULL };
 	const json_t *oauth = record_get(catalog, "oauthCredential");
 
 	if (!!record_get(catalog, "token") + !!oauth + !!record_get(catalog, "signingName") > 1)
@@ -97,6 +98,9 @@ static bool check_catalog(struct call *call, const json_t *catalog)
 				 "oauthUrl and oauthScope need oauthCredential.");
 	if (!consists_of(record_text(catalog, "signingName"), NAME_CHARS))
 		return call_fail(call, API_BAD_REQUEST, "signingName", "signingName must be a name such as s3tables.");
+	if (record_get(catalog, "tableLocation") &&
+	    !str_has_prefix(str_of(record_text(catalog, "tableLocation")), STR("s3://")))
+		return call_fail(call, API_BAD_REQUEST, "tableLocation", "tableLocation must be s3://BUCKET/PREFIX.");
 	if (!check_url(call, catalog, "url") || !check_url(call, catalog, "oauthUrl"))
 		return false;
 	return check_words(call, catalog, words) && check_certificates(call, catalog);
@@ -137,7 +141,8 @@ static bool check_objects(struct call *call, const json_t *s3)
 {
 	const json_t *request = call->input;
 	const char *template = channel_destination_get_key_template(s3);
-	bool has_columns = channel_request_has_schema(request) || channel_request_json_columns(request);
+	bool has_columns = channel_request_has_schema(request) || channel_request_json_columns(request) ||
+			   channel_request_needs_registry(request);
 
 	if (channel_request_get_catalog(request) || channel_request_json_partition(request) ||
 	    channel_request_json_partition_column(request))
@@ -178,6 +183,25 @@ static bool check_table(struct call *call)
 	if (channel_request_get_storage(request) && !channel_request_get_catalog(request))
 		return call_fail(call, API_BAD_REQUEST, "catalog",
 				 "With its own moldau.storage, an Iceberg channel also needs its own moldau.catalog.");
+	return true;
+}
+
+/* ---- the start ---- */
+
+static bool check_start(struct call *call)
+{
+	const json_t *request = call->input;
+
+	if (channel_request_json_start_group(request) && channel_request_json_start(request))
+		return call_fail(call, API_BAD_REQUEST, "startGroup", "Give either moldau.start or moldau.startGroup.");
+	if (!channel_request_json_control_topic(request))
+		return true;
+	if (!channel_request_find_control_topic(request))
+		return call_fail(call, API_BAD_REQUEST, "sinkControlTopic",
+				 "sinkControlTopic is only for an Iceberg channel with a startGroup.");
+	/* The name is part of a user's (auth/reader_key.h), so it must not have a colon. */
+	if (!topic_name_ok(str_of(channel_request_get_control_topic(request))))
+		return call_fail(call, API_BAD_REQUEST, "sinkControlTopic", "sinkControlTopic must be a topic's name.");
 	return true;
 }
 
@@ -262,6 +286,8 @@ bool channel_check_request(struct call *call)
 				 "Give either s3DestinationConfiguration or icebergDestinationConfiguration.");
 	if (!check_words(call, record_get(request, "encryptionConfiguration"),
 			 (const char *const[]){ "kmsKeyArn", NULL }))
+		return false;
+	if (!check_start(call))
 		return false;
 	if (!check_schema(call) || !channel_check_endpoints(call, channel_request_get_extension(request)))
 		return false;

@@ -53,6 +53,8 @@ static json_t *render_extension(const struct managed_channel *channel)
 				"values", name_values(channel->record), "status", channel->status);
 	struct channel_problem problem;
 
+	if (channel_json_redelivery(channel->record))
+		json_object_set(out, "redelivery", channel_json_redelivery(channel->record));
 	if (channels_find_problem(channel, &problem))
 		json_object_set_new(out, "problem", json_pack("{s:s, s:s, s:s}", "code", problem.code,
 							      "message", problem.message, "hint", problem.hint));
@@ -105,8 +107,7 @@ static struct managed_channel *resolve_channel(struct call *call)
 	return NULL;
 }
 
-/* A new string: the ARN of a resource of the call's cluster. */
-static json_t *format_arn(const struct call *call, const char *type, const char *name)
+json_t *channel_format_arn(const struct call *call, const char *type, const char *name)
 {
 	const char *mark = strstr(call->resource, CLUSTER_MARK);
 
@@ -119,7 +120,7 @@ static const char *parse_topic(struct call *call)
 {
 	const char *arn = channel_topic_get_arn(channel_request_topic(call->input)), *slash = strrchr(arn, '/');
 	const char *topic = slash ? slash + 1 : "";
-	json_t *expected = format_arn(call, "topic", topic);
+	json_t *expected = channel_format_arn(call, "topic", topic);
 	bool is_own = strcmp(json_string_value(expected), arn) == 0;
 	size_t len = strspn(topic, TOPIC_CHARS);
 
@@ -179,7 +180,7 @@ static json_t *copy_request(const json_t *input)
 /* As in MSK it ends with the id, so that a policy for MSK matches, and a later channel of this name is another one. */
 static json_t *format_channel_arn(const struct call *call, const char *name, const char *id)
 {
-	json_t *prefix = format_arn(call, "channel", name);
+	json_t *prefix = channel_format_arn(call, "channel", name);
 	json_t *arn = json_sprintf("%s/%s", json_string_value(prefix), id);
 
 	json_decref(prefix);
@@ -387,6 +388,25 @@ void handle_resume_channel(struct call *call)
 		call->audited_detail = json_pack("{s:O}", "resume", call->input);
 		begin_update(call, channel);
 	}
+}
+
+void handle_redeliver_channel(struct call *call)
+{
+	struct managed_channel *channel = resolve_channel(call);
+	char token[RECORD_UUID_BYTES];
+
+	if (!channel)
+		return;
+	if (!channels_is_in_state(channel, "ACTIVE")) {
+		call_fail(call, API_BAD_REQUEST, "channelArn",
+			  "The channel is %s. Only an active one can deliver its dead letters.",
+			  channel_get_state(channel->record));
+		return;
+	}
+	record_uuid(token);
+	channel_put_redelivery(channel->record, json_string(token));
+	call->audited_detail = json_pack("{s:s}", "redelivery", token);
+	begin_update(call, channel);
 }
 
 void handle_delete_channel(struct call *call)

@@ -67,6 +67,7 @@ static const struct shape storage_shape[] = {
 	REQUIRED("endpointUrl", 300),
 	OPTIONAL("region", 63),
 	FLAG("pathStyle"),
+	FLAG("vendedFallback"),
 	OPTIONAL("accessKeyId", 255),
 	OPTIONAL("secretAccessKey", 255),
 	OPTIONAL("sessionToken", 8192),
@@ -83,12 +84,16 @@ static const struct shape catalog_shape[] = {
 	OPTIONAL("oauthScope", 1000),
 	OPTIONAL("signingName", 63),
 	FLAG("maintenance"),
+	OPTIONAL("tableLocation", 800),
 	CERTIFICATES,
 	{ 0 },
 };
 
 static const struct shape extension_shape[] = {
 	CHOICE("start", "EARLIEST|LATEST"),
+	OPTIONAL("startGroup", 255),
+	OPTIONAL("sinkControlTopic", 249),
+	CHOICE("keys", "RAW|SCHEMA"),
 	CHOICE("format", "RECORDS|PARQUET"),
 	CHOICE("columns", "AUTO|SCHEMA"),
 	OBJECT("schema", OPTIONAL("subject", 255), { "definition", SHAPE_TEXT, .min = 1, .max = 131072 },
