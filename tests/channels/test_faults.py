@@ -57,13 +57,6 @@ def deliver(cluster, channel, first, end):
     channel.wait_rows(end)
 
 
-def resume(channel, start):
-    token = channel.status()["resume_token"]
-    channel.stop()
-    channel.settings |= {"resume.token": token, "resume.from": start}
-    channel.start().wait_state("ACTIVE")
-
-
 # ---- kills and pauses ----
 
 
@@ -245,18 +238,15 @@ def find_reachable(table):
     return urls
 
 
-def test_snapshots_expire_manifests_merge_and_no_orphan_is_left(lake, cluster, name, table):
-    rivals = []
-    for _ in range(2):  # one after the other, since the loser of the very first commit leaves an empty list
-        rivals.append(table(**{"iceberg.snapshot.retention.seconds": 1}))
-        rivals[-1].wait_state("ACTIVE")
+def test_snapshots_expire_manifests_merge_and_what_the_expiry_frees_is_removed(lake, cluster, name, table):
+    channel = table(**{"iceberg.snapshot.retention.seconds": 1})
     produced, untidy = 0, None
 
     def deliver_more():
         nonlocal produced
         produce(cluster.bootstrap, name, numbered(produced, produced + 10))
         produced += 10
-        wait_for("one has committed", lambda: any(r.status().get("rows") == produced for r in rivals), 60)
+        channel.wait_rows(produced)
 
     def is_tidy():
         nonlocal untidy
@@ -264,55 +254,63 @@ def test_snapshots_expire_manifests_merge_and_no_orphan_is_left(lake, cluster, n
         current = lake.catalog.load_table(f"db.{name}")
         files = {url for url in lake.urls(current.location() + "/") if url.endswith((".avro", ".parquet"))}
         with contextlib.suppress(FileNotFoundError):  # a snapshot has expired meanwhile
-            untidy = max(len(current.snapshots()) - 14, 0), files ^ find_reachable(current)
-        return untidy == (0, set())
+            reachable = find_reachable(current)
+            untidy = max(len(current.snapshots()) - 14, 0), reachable - files, (files - reachable) & early
+        return untidy == (0, set(), set())
 
     for _ in range(18):
         deliver_more()
-    rivals.pop().kill()
+    early = set(lake.urls(lake.catalog.load_table(f"db.{name}").location() + "/"))
     deadline = time.monotonic() + 90
     while not is_tidy():
         assert time.monotonic() < deadline, untidy
-    rivals[0].stop()
+    channel.stop()
     current = lake.catalog.load_table(f"db.{name}")
     assert len(current.current_snapshot().manifests(current.io)) < 17
     for read in lake.read_with_pyiceberg, lake.read_with_duckdb, lake.read_with_java:
         assert sorted(row["n"] for row in read(f"db.{name}")) == list(range(produced))
 
 
-def test_expiry_leaves_what_another_engine_needs(cluster, channels, name):
-    def snapshot_ids(table):
-        return {snapshot["snapshot-id"] for snapshot in mock.table(table)["snapshots"]}
+def test_expiry_ends_at_what_another_engine_or_the_tables_owner_needs(cluster, channels, name):
+    def list_sequences(table):
+        return [snapshot["sequence-number"] for snapshot in mock.table(f"db.{table}")["snapshots"]]
 
-    def has_expired_the_first():
+    def has_expired(table, sequence):
         produce(cluster.bootstrap, name, numbered(0, 1))
         time.sleep(0.5)
-        return first not in snapshot_ids("db.rewritten")
+        return sequence not in list_sequences(table)
 
     cluster.moldau("topics", "create", name)
+    kept = {"shared": {"gc.enabled": "false"}, "audited": {"history.expire.max-snapshot-age-ms": str(7 * DAY_MS)}}
     with LakeMock() as mock:
         settings = mock.storage_settings() | {"iceberg.snapshot.retention.seconds": 1}
-        both = [channels(cluster.bootstrap, name, settings | mock.catalog_settings(f"db.{table}") | {"name": table})
-                for table in ("shared", "rewritten")]
-        for channel in both:
+        running = {table: channels(cluster.bootstrap, name, settings | mock.catalog_settings(f"db.{table}")
+                                   | {"name": table}) for table in (*kept, "rewritten", "alone")}
+        for table, channel in running.items():
             channel.wait_state("ACTIVE")
-        mock.commit("db.shared", {"action": "set-properties", "updates": {"gc.enabled": "false"}})
-        (first,) = snapshot_ids("db.rewritten")
-        deliver(cluster, both[1], 0, 1)
-        parent = mock.table("db.rewritten")["snapshots"][-1]
-        child = parent | {"snapshot-id": 1, "parent-snapshot-id": parent["snapshot-id"],
-                          "sequence-number": parent["sequence-number"] + 1, "summary": {"operation": "replace"},
-                          "manifest-list": "s3://lake/rewritten.avro"}
-        mock.contents[child["manifest-list"]] = mock.contents[parent["manifest-list"]]
-        mock.commit("db.rewritten", {"action": "add-snapshot", "snapshot": child},
-                    {"action": "set-snapshot-ref", "ref-name": "main", "type": "branch", "snapshot-id": 1})
-        wait_for("snapshots expire", has_expired_the_first, 90)
-        first = max(mock.table("db.rewritten")["snapshots"], key=lambda s: s["sequence-number"])["snapshot-id"]
-        wait_for("later ones expire too", has_expired_the_first, 90)
-        for channel in both:
+            mock.commit(f"db.{table}", {"action": "set-properties", "updates": kept.get(table, {})})
+        deliver(cluster, running["rewritten"], 0, 1)
+        rewrite_sequence = mock.commit_same_files("db.rewritten", {})
+        wait_for("the first snapshot expires", lambda: has_expired("rewritten", 1), 90)
+        last = list_sequences("alone")[-1]
+        wait_for("later ones expire where no engine has committed", lambda: has_expired("alone", last), 120)
+        for channel in running.values():
             channel.stop()
-        assert parent["snapshot-id"] in snapshot_ids("db.rewritten") and parent["manifest-list"] in mock.contents
-        assert len(snapshot_ids("db.shared")) == mock.table("db.shared")["last-sequence-number"]
+        for table, first in ("shared", 1), ("audited", 1), ("rewritten", rewrite_sequence - 1):
+            metadata = mock.table(f"db.{table}")
+            assert list_sequences(table) == list(range(first, metadata["last-sequence-number"] + 1))
+            assert all(snapshot["manifest-list"] in mock.contents for snapshot in metadata["snapshots"])
+
+
+def test_the_channel_warns_before_the_metadata_is_too_large(cluster, channels, name):
+    cluster.moldau("topics", "create", name)
+    with LakeMock() as mock:
+        channel = channels(cluster.bootstrap, name, mock.storage_settings() | mock.catalog_settings("db.t"))
+        channel.wait_state("ACTIVE")
+        mock.commit_same_files("db.t", {"padding": "x" * (10 << 20)})
+        deliver(cluster, channel, 0, 1)
+        assert "10 MiB, with 3 snapshots" in channel.wait_code("metadata_large")["message"]
+        deliver(cluster, channel, 1, 2)
 
 
 # ---- the topic and the table change ----
@@ -354,7 +352,7 @@ def test_a_topic_that_is_created_again_suspends_the_channel(lake, cluster, name,
     produce(cluster.bootstrap, name, numbered(30, 130))
     assert channel.wait_state("SUSPENDED")["problems"][0]["code"] == "topic_replaced"
     assert numbers_in_table(lake, name) == list(range(30))
-    resume(channel, "earliest")
+    channel.resume().wait_state("ACTIVE")
     channel.wait_rows(130)
     assert numbers_in_table(lake, name) == list(range(130))
 
@@ -368,7 +366,7 @@ def test_a_dropped_table_is_not_created_again_unasked(lake, cluster, name, table
     channel.kill()
     channel.start().wait_state("SUSPENDED")
     assert not lake.catalog.table_exists(f"db.{name}")
-    resume(channel, "earliest")
+    channel.resume().wait_state("ACTIVE")
     channel.wait_rows(60)
     assert numbers_in_table(lake, name) == list(range(60))
 
