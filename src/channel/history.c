@@ -97,6 +97,9 @@ static int resume(struct channel *ch, bool is_unrelated)
 		if (i >= partitions) {
 			err = letters_add_restart(ch, (int32_t)i, next->positions[i].next, SOURCE_NO_OFFSET);
 		} else if (is_unrelated || has_diverged(ch->reading.partitions[i].evidence)) {
+			/* The operator's time is to skip what was delivered, and not restored records that were not. */
+			if (!is_unrelated && ch->settings->resume_from >= 0 && !mutant(SKIPS_RESTORED_RECORDS))
+				starts[i].offset = min(starts[i].offset, next->positions[i].next);
 			err = letters_add_restart(ch, (int32_t)i, next->positions[i].next, starts[i].offset);
 			next->positions[i] = position_at(starts[i].offset, starts[i].leader_epoch);
 		}
