@@ -115,6 +115,8 @@ class Warehouse:
             "sql.shuffle.partitions": 2, "sql.session.timeZone": "UTC", "sql.defaultCatalog": "lake",
             "sql.extensions": "org.apache.iceberg.spark.extensions.IcebergSparkSessionExtensions",
             "sql.catalog.lake": "org.apache.iceberg.spark.SparkCatalog", "sql.catalog.lake.cache-enabled": "false",
+            # It needs the cache of tables, with which Spark would not see the channel's commits.
+            "sql.optimizer.runtime.rowLevelOperationGroupFilter.enabled": "false",
             "testing": "true",  # or else remove_orphan_files refuses an age of less than a day
             **{f"sql.catalog.lake.{name}": value for name, value in self.client.items()}}
         session = SparkSession.builder.config(map={f"spark.{k}": str(v) for k, v in settings.items()}).getOrCreate()

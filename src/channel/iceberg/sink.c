@@ -17,7 +17,7 @@
 #include "wire/codec.h"
 #include "wire/outcome.h"
 
-#define EVENT_TYPE "org.apache.iceberg.connect.events.DataWritten"	/* each event begins with its Avro schema */
+#define EVENT_TYPE "DataWritten\""	/* each event begins with its Avro schema */
 #define POLL_MS 200
 #define STALL_MS 15000
 

@@ -229,16 +229,18 @@ static int change_columns(struct channel *ch, const struct table_columns *column
 		int result = ch->ports.catalog->calls->commit(ch->ports.catalog, request, &metadata, ch->why);
 
 		json_decref(metadata);
-		/* A catalog that accepts the change and does not make it must not be asked in a tight loop. */
-		if (result == OK)
-			(void)snprintf(ch->why, sizeof ch->why, "the catalog has not applied a change of the schema");
-		(void)status_fail_port(ch, CONCERN_COMMIT, CHANNEL_CATALOG_UNAVAILABLE, result);
+		if (result != OK)
+			(void)status_fail_port(ch, CONCERN_COMMIT, CHANNEL_CATALOG_UNAVAILABLE, result);
 		err = load_table(ch, true, &stored);
 		if (err == OK && (!table->metadata || !delivery_is_current(ch, &stored)))
 			err = E_CONFLICT;
 		stored_release(&stored);
 		if (err == OK && json_equal(get_columns(table).fields, before) && get_columns(table).last_id == last_id)
 			err = E_AGAIN;
+		/* A catalog that accepts the change and does not make it must not be asked in a tight loop. */
+		if (err == E_AGAIN && result == OK)
+			(void)status_refuse(ch, CONCERN_COMMIT, CHANNEL_CATALOG_UNAVAILABLE,
+					    "the catalog has not applied a change of the schema");
 		if (err == E_AGAIN && channel_back_off(ch, failures) != OK)
 			err = E_CLOSED;
 	}

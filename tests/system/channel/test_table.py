@@ -141,7 +141,7 @@ def test_a_channel_starts_at_a_sinks_group_when_that_is_stopped_and_has_committe
     key = "kafka.connect.offsets.control-iceberg.connect-old"
     lake.commit_same_files("db.t", {key: '{"0": 1}', "total-records": "4"})
     cluster.moldau("topics", "create", "control-iceberg")
-    written = b"org.apache.iceberg.connect.events.DataWritten" + encode_string("connect-old") + encode_string("t")
+    written = b'{"type":"record","name":"DataWritten"}' + encode_string("connect-old") + encode_string("t")
     produce(cluster.bootstrap, "control-iceberg", [written, written, written[:-1] + b"u", b"CommitComplete"])
     channel = start("sunk", partitions=2)
     for partition in 0, 1:
