@@ -73,6 +73,7 @@ static int open_destination(struct runner *r)
 	progress_release(&ch->base);
 	ch->base = stored.progress;
 	ch->last_number = stored.last_number;
+	ch->channels_n = stored.channels_n;
 	ch->status.has_started = true;
 	delivery_begin(ch);
 	reading_note_commit(ch);
@@ -98,8 +99,15 @@ static int open_channel(struct runner *r)
 	status_clear(ch, CONCERN_DESTINATION);
 	status_clear(ch, CONCERN_COMMIT);
 	status_clear(ch, CONCERN_STORE);
+	bool has_new_topic = !uuid_eq(&ch->topic.id, &ch->base.topic_id);
+
+	/* Another name may have begun on the new topic, and would then deliver the same records. */
+	if (has_new_topic && ch->destination->calls->inherit)
+		err = ch->destination->calls->inherit(ch, true);
+	if (err != OK)
+		return err;
 	/* A commit would end an operator's token, so nothing is read before the check that may need it. */
-	if (r->doubts_history || !uuid_eq(&ch->topic.id, &ch->base.topic_id) || history_is_resumed(ch))
+	if (r->doubts_history || has_new_topic || history_is_resumed(ch))
 		err = history_check(ch);
 	if (err != OK)
 		return err;

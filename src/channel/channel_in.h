@@ -51,10 +51,10 @@ struct destination_calls {
 	/* One attempt. Without `adopts` it only looks, and leaves what the other calls work on as it is. */
 	int (*load)(struct channel *ch, bool adopts, struct stored *ret);
 	/*
-	 * After a load() without a progress. E_CONFLICT: another name has a progress for this topic, which is now this
+	 * After a load() without a progress for this topic. E_CONFLICT: another name has one, which is now this
 	 * channel's too, so load again. May be NULL.
 	 */
-	int (*inherit)(struct channel *ch);
+	int (*inherit)(struct channel *ch, bool only_by_id);
 	/* After that: makes the table, or checks the bucket. E_CONFLICT: load again. */
 	int (*prepare)(struct channel *ch);
 	/* Before a start at a group's offsets: whether the destination has all that they cover. May be NULL. */

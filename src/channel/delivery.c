@@ -92,8 +92,10 @@ bool delivery_is_current(const struct channel *ch, const struct stored *stored)
 	/* After a commit and its rollback the progress is the same, but this delivery's number is taken. */
 	if (stored->last_number != ch->last_number)
 		return false;
+	bool begins_topic = ch->base.number == 0 || !uuid_eq(&ch->next.topic_id, &ch->base.topic_id);
+
 	/* Another name has begun at the same time, perhaps for the same topic. */
-	if (ch->base.number == 0 && stored->channels_n != ch->channels_n && !mutant(IGNORES_RIVAL_START))
+	if (begins_topic && stored->channels_n != ch->channels_n && !mutant(IGNORES_RIVAL_START))
 		return false;
 	return strcmp(stored->progress.delivery, ch->base.delivery) == 0;
 }

@@ -179,7 +179,7 @@ int start_series(struct channel *ch, const struct stored *stored)
 
 	memcpy(lost, stored->lost_series, sizeof lost);
 	if (!lost[0] && ch->destination->calls->inherit)
-		err = ch->destination->calls->inherit(ch);
+		err = ch->destination->calls->inherit(ch, false);
 	if (err == OK && !lost[0])
 		err = find_earlier_series(ch, lost);
 	if (err != OK)

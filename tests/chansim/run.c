@@ -155,6 +155,23 @@ static void ask_for_redelivery(void)
 		world.processes[i].is_stopping = true;
 }
 
+static bool has_problem(const json_t *status, const char *code)
+{
+	const json_t *problems = json_object_get(status, "problems");
+
+	for (size_t i = 0; i < json_array_size(problems); i++)
+		if (str_is(json_member_str(json_array_get(problems, i), "code"), code))
+			return true;
+	return false;
+}
+
+/* What a rollback has abandoned looks like a hole once an engine has expired the snapshot from which it began. */
+static void expire_as_advised(void)
+{
+	if (!world.cleanup.expired && !world.awaits_commit && one_in(20))
+		engine_expire_abandoned();
+}
+
 static void resume(const json_t *status)
 {
 	const json_t *problem = json_array_get(json_object_get(status, "problems"), 0);
@@ -250,6 +267,8 @@ void world_tick(void)
 			process_start(p);
 		else if (str_is(json_member_str(p->status, "state"), "SUSPENDED") && !p->is_killed && !p->is_stopping)
 			resume(p->status);
+		else if (is_calm() && world.was_rolled_back && has_problem(p->status, "snapshots_detached"))
+			expire_as_advised();
 	}
 	if (world.now_ms % CHECK_INTERVAL_MS == 0 && world.now_ms < world.quiet_ms)
 		check_records(false);

@@ -97,11 +97,17 @@ bool metadata_has_rows_with_column(const json_t *table, const char *name)
 
 void metadata_find_progress_name(const json_t *table, const char *channel, char ret[CHANNEL_NAME_MAX + 1])
 {
-	char key[PROGRESS_KEY_BYTES];
+	const json_t *properties = json_object_get(table, "properties");
+	char key[PROGRESS_KEY_BYTES], linked[CHANNEL_NAME_MAX + 1];
 
-	metadata_make_key(channel, key);
-	if (!progress_read_link(json_member_str(json_object_get(table, "properties"), key), ret))
-		(void)snprintf(ret, CHANNEL_NAME_MAX + 1, "%s", channel);
+	(void)snprintf(ret, CHANNEL_NAME_MAX + 1, "%s", channel);
+	/* Someone may have made a cycle by hand. */
+	for (size_t left = json_object_size(properties); left > 0; left--) {
+		metadata_make_key(ret, key);
+		if (!progress_read_link(json_member_str(properties, key), linked))
+			return;
+		memcpy(ret, linked, strlen(linked) + 1);
+	}
 }
 
 json_t *metadata_list_channels(const json_t *table)

@@ -151,7 +151,7 @@ int table_find_progress(struct channel *ch, const json_t *metadata, struct store
 /* ---- that of another name ---- */
 
 /* Of several, the one that has committed last. ret is "" if none has read this topic. */
-static int find_predecessor(struct channel *ch, char ret[CHANNEL_NAME_MAX + 1])
+static int find_predecessor(struct channel *ch, bool only_by_id, char ret[CHANNEL_NAME_MAX + 1])
 {
 	json_t *metadata = json_incref(table_of(ch)->metadata), *names = metadata_list_channels(metadata);
 	int64_t newest = -1;
@@ -165,13 +165,15 @@ static int find_predecessor(struct channel *ch, char ret[CHANNEL_NAME_MAX + 1])
 		bool is_same = false;
 
 		/* A link would replace the channel's own property. */
-		if (strcmp(name, ch->settings->name) == 0)
+		if (strcmp(name, ch->destination->progress_name) == 0)
 			continue;
 		metadata_make_key(name, key);
 		/* What cannot be read may be about this topic, so the channel must not start beside it. */
 		if (!progress_read(json_member_str(json_object_get(metadata, "properties"), key), &other, ch->why))
 			err = status_refuse(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_UNUSABLE,
 					    "the table's property %s is damaged, or from a later release", key);
+		else if (other.snapshot_sequence > newest && only_by_id)
+			is_same = uuid_eq(&other.topic_id, &ch->topic.id);
 		else if (other.snapshot_sequence > newest)
 			err = history_is_same_topic(ch, &other, &is_same);
 		if (is_same) {
@@ -189,7 +191,7 @@ static int find_predecessor(struct channel *ch, char ret[CHANNEL_NAME_MAX + 1])
  * The channel does not copy the other's progress, but links to it. Both then commit under one name, as two processes of
  * one channel do, so no record is doubled even if the other one still runs.
  */
-int table_inherit(struct channel *ch)
+int table_inherit(struct channel *ch, bool only_by_id)
 {
 	struct table *table = table_of(ch);
 	char name[CHANNEL_NAME_MAX + 1], key[PROGRESS_KEY_BYTES];
@@ -197,14 +199,14 @@ int table_inherit(struct channel *ch)
 
 	if (!table->metadata || mutant(IGNORES_OTHER_NAMES))
 		return OK;
-	int err = find_predecessor(ch, name);
+	int err = find_predecessor(ch, only_by_id, name);
 
 	if (err != OK || !name[0])
 		return err;
 	(void)snprintf(table->uuid, sizeof table->uuid, "%s", json_member_str(table->metadata, "table-uuid").p);
 	json_t *request = table_begin_request(ch, true);
 
-	metadata_make_key(ch->settings->name, key);
+	metadata_make_key(ch->destination->progress_name, key);
 	table_add_update(request, json_pack("{ss s{so}}", "action", "set-properties", "updates", key,
 					    progress_format_link(name)));
 	err = ch->ports.catalog->calls->commit(ch->ports.catalog, request, &metadata, ch->why);
