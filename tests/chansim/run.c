@@ -18,6 +18,7 @@
 #define CATCH_UP_MS 120000
 #define CHECK_INTERVAL_MS 20000
 #define SCRIPTED_SEED 1000000
+#define FIRST_SEED_WITHOUT_TABLE 2000000	/* these runs are ten times as fast, for rare events of the topic */
 
 struct world world;
 static char resume_token[80];
@@ -288,7 +289,7 @@ static struct channel_settings draw_settings(void)
 		.freshness_ms = 1000 * (1 + (int64_t)draw(8)),
 		.memory_bytes = one_in(2) ? 200 + draw(20000) : 1u << 20,
 		.may_evolve = true,
-		.is_iceberg = !one_in(3),
+		.is_iceberg = !one_in(3) && world.seed < FIRST_SEED_WITHOUT_TABLE,
 		.partition = (enum time_partition)draw(3),
 		.partition_column = ROWS_TIMESTAMP_COLUMN,
 		.maintains_table = true,
