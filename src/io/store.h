@@ -26,6 +26,7 @@
 #define STORE_MESSAGE_BYTES 400
 #define STORE_LIST_MAX 1000
 #define STORE_VERSION_BYTES 128
+#define STORE_ETAG_BYTES 80
 
 enum store_action {
 	STORE_PUT = 1,
@@ -39,6 +40,8 @@ enum store_action {
 	STORE_SET_LOCK,			/* S3 refuses to shorten one */
 	STORE_LIST_DELETED,		/* those of the keys whose newest version is a delete marker */
 	STORE_UNDELETE,			/* removes one such marker */
+	STORE_LIST_VERSIONS,		/* all versions but delete markers, each key's newest first */
+	STORE_COPY_VERSION,		/* makes a copy of one the newest version of its key */
 };
 
 /* The body is file_len bytes of the file followed by memory_len bytes of memory. Either may be empty. */
@@ -89,13 +92,16 @@ struct store_lock {
 	bool is_compliance;		/* or else in governance mode */
 };
 
-struct store_marker {
+struct store_marker {			/* or another version of an object */
 	char key[STORE_KEY_BYTES], version[STORE_VERSION_BYTES];
-	int64_t deleted_s;
+	int64_t written_s;
+	char etag[STORE_ETAG_BYTES];	/* equal ones mean equal bytes; may be empty */
+	bool is_newest;
 };
 
 struct store_markers {			/* one page. To continue, submit it again as it is */
 	char after[STORE_KEY_BYTES];	/* empty: from the first; afterwards, there are no more */
+	char after_version[STORE_VERSION_BYTES];	/* STORE_LIST_VERSIONS: of that key */
 	struct store_marker *v;		/* has room for STORE_LIST_MAX */
 	uint32_t ret_n;			/* may be 0 although there are more */
 };
@@ -108,7 +114,7 @@ struct store_op {
 	struct store_list list;
 	struct store_lock lock;
 	struct store_markers markers;
-	char version[STORE_VERSION_BYTES];	/* STORE_UNDELETE */
+	char version[STORE_VERSION_BYTES];	/* STORE_UNDELETE, STORE_COPY_VERSION */
 	/*
 	 * OK, or:
 	 *   E_NOENT    a get, or a lock: the store works, and has no such key. A missing bucket or directory is E_IO.
@@ -138,10 +144,15 @@ struct store_calls {
 	void (*cancel)(struct store *s, struct store_op *op);
 };
 
+static inline bool store_lists_versions(enum store_action action)
+{
+	return action == STORE_LIST_DELETED || action == STORE_LIST_VERSIONS;
+}
+
 /* Whether its key is a prefix, and not that of an object. */
 static inline bool store_takes_prefix(enum store_action action)
 {
-	return action == STORE_LIST || action == STORE_LIST_DELETED || action == STORE_GET_LOCK_RULE;
+	return action == STORE_LIST || store_lists_versions(action) || action == STORE_GET_LOCK_RULE;
 }
 
 /* Whether these are valid names, each followed by a slash. */

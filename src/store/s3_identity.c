@@ -12,6 +12,7 @@
 #include "os/http/transfer_os.h"
 #include "store/s3_response.h"
 
+#define EXPIRED_USE_S 600		/* they are asked for again after half of that */
 #define AWS "rsm.config.storage.aws."
 #define TOKEN_MAX_BYTES 20000		/* STS's limit */
 #define RESPONSE_MAX_BYTES 65536
@@ -242,8 +243,14 @@ int s3_identity_fetch(void **connection, const struct store_settings *settings, 
 	else
 		err = ask_instance_metadata(&x, ret);
 	buf_release(&x.response);
-	if (err == OK && ret->expires_s <= clock_os()->wall_ms(clock_os()) / 1000)
+	int64_t now_s = clock_os()->wall_ms(clock_os()) / 1000;
+
+	if (err != OK || ret->expires_s > now_s)
+		return err;
+	if (settings->token_file || settings->container_url)
 		return store_fail(failure, E_PERM, "Correct this machine's clock.",
 				  "the credentials from %s have expired already", x.url);
-	return err;
+	/* While its credential service is down, EC2 serves expired credentials, and AWS goes on accepting them. */
+	ret->expires_s = now_s + EXPIRED_USE_S;
+	return OK;
 }

@@ -8,7 +8,8 @@
 #include "auth/encoding.h"
 #include "base/assert.h"
 
-#define LIST_PARAMETERS_MAX 4
+#define LIST_PARAMETERS_MAX 5
+#define COPY_SOURCE_BYTES 2048
 
 struct signer {
 	struct s3_request *request;
@@ -33,7 +34,7 @@ static void add_parameter(struct signer *s, const char *name, const char *value)
 
 static void add_list_parameters(struct signer *s, const struct store_settings *settings, const struct s3_call *call)
 {
-	bool lists_versions = call->action == STORE_LIST_DELETED;
+	bool lists_versions = store_lists_versions(call->action);
 
 	snprintf(s->max_keys, sizeof s->max_keys, "%" PRIu32, call->max_keys);
 	snprintf(s->prefix, sizeof s->prefix, "%s%s", settings->prefix, call->key);
@@ -48,6 +49,8 @@ static void add_list_parameters(struct signer *s, const struct store_settings *s
 		add_parameter(s, "continuation-token", call->continuation);
 	else if (call->after[0])
 		add_parameter(s, lists_versions ? "key-marker" : "start-after", s->after);
+	if (call->action == STORE_LIST_VERSIONS && call->after[0] && call->version[0])
+		add_parameter(s, "version-id-marker", call->version);
 }
 
 static void add_query(struct signer *s, struct text *url, const struct store_settings *settings,
@@ -55,7 +58,7 @@ static void add_query(struct signer *s, struct text *url, const struct store_set
 {
 	struct buf query;
 
-	if (call->action == STORE_LIST || call->action == STORE_LIST_DELETED)
+	if (call->action == STORE_LIST || store_lists_versions(call->action))
 		add_list_parameters(s, settings, call);
 	else if (call->action == STORE_GET_LOCK_RULE)
 		add_parameter(s, "object-lock", "");
@@ -175,13 +178,31 @@ static const char *method_of(enum store_action action)
 	return action == STORE_DELETE || action == STORE_UNDELETE ? "DELETE" : "GET";
 }
 
+static struct str format_copy_source(const struct store_settings *settings, const struct s3_call *call,
+				     char room[COPY_SOURCE_BYTES])
+{
+	struct text source = text_open(room, COPY_SOURCE_BYTES);
+
+	if (call->action != STORE_COPY_VERSION)
+		return STR_NULL;
+	text_add(&source, "/");
+	text_add(&source, settings->bucket);
+	text_add(&source, "/");
+	text_add(&source, settings->prefix);
+	text_add(&source, call->key);
+	text_add(&source, "?versionId=");
+	s3_add_encoded(&source, str_of(call->version));
+	must(source.len + 1 < source.cap);
+	return (struct str){ source.p, (int32_t)source.len };
+}
+
 void s3_request_build(const struct crypto *crypto, const struct store_settings *settings,
 		      const struct s3_credentials *credentials, int64_t now_s, const struct s3_call *call,
 		      struct s3_request *ret)
 {
 	const char *payload = s3_has_body(call->action) ? S3_UNSIGNED_PAYLOAD : AWS_EMPTY_PAYLOAD;
-	char date[DATE_COMPACT_BYTES], range[64], checksum[S3_CHECKSUM_BYTES];
-	bool is_put = call->action == STORE_PUT;
+	char date[DATE_COMPACT_BYTES], range[64], checksum[S3_CHECKSUM_BYTES], source[COPY_SOURCE_BYTES];
+	bool is_put = call->action == STORE_PUT || call->action == STORE_COPY_VERSION;
 
 	date_format_compact(now_s, date);
 	snprintf(range, sizeof range, "bytes=%" PRIu64 "-%" PRIu64, call->off, call->off + call->len - 1);
@@ -192,6 +213,7 @@ void s3_request_build(const struct crypto *crypto, const struct store_settings *
 		{ STR("range"), call->action == STORE_GET ? str_of(range) : STR_NULL },
 		{ STR("x-amz-checksum-crc32c"), call->has_crc && settings->checksum ? str_of(checksum) : STR_NULL },
 		{ STR("x-amz-content-sha256"), str_of(payload) },
+		{ STR("x-amz-copy-source"), format_copy_source(settings, call, source) },
 		{ STR("x-amz-date"), str_of(date) },
 		{ STR("x-amz-security-token"), s3_session_token(credentials) },
 		{ STR("x-amz-server-side-encryption"), is_put ? str_of(settings->encryption) : STR_NULL },

@@ -30,7 +30,7 @@ struct s3_call {
 	uint32_t crc;
 	const char *after, *continuation;	/* listings; each may be empty, and the second has precedence */
 	uint32_t max_keys;
-	const char *version;		/* STORE_UNDELETE */
+	const char *version;		/* as in struct store_op; of a listing, its after_version */
 };
 
 struct s3_request {
@@ -42,7 +42,7 @@ struct s3_request {
 
 static inline bool s3_has_body(enum store_action action)
 {
-	return action == STORE_PUT || action == STORE_SET_LOCK;
+	return action == STORE_PUT || action == STORE_SET_LOCK || action == STORE_COPY_VERSION;
 }
 
 /* The body of STORE_SET_LOCK. Returns its length. */

@@ -309,8 +309,13 @@ bool s3_parse_retention(struct str body, struct store_lock *ret)
 	return true;
 }
 
-/* False: the key is not below the prefixes, or the marker is malformed. */
-static bool add_marker(struct str xml, const char *prefix, const char *within, struct store_markers *markers)
+static bool is_newest_version(struct str xml)
+{
+	return str_is(find_element(xml, "IsLatest"), "true");
+}
+
+/* False: the key is not below the prefixes, or the version is malformed. */
+static bool add_version(struct str xml, const char *prefix, const char *within, struct store_markers *markers)
 {
 	char text[2 * STORE_KEY_BYTES], time[64];
 	bool fits = copy_text(xml, "Key", text, sizeof text);
@@ -318,7 +323,7 @@ static bool add_marker(struct str xml, const char *prefix, const char *within, s
 
 	if (!str_skip_prefix(&key, prefix) || strncmp(key.p, within, strlen(within)) != 0)
 		return false;
-	if (!fits || !store_is_key(key.p) || !str_is(find_element(xml, "IsLatest"), "true"))
+	if (!fits || !store_is_key(key.p))
 		return true;
 	if (markers->ret_n == STORE_LIST_MAX)
 		return false;
@@ -330,31 +335,64 @@ static bool add_marker(struct str xml, const char *prefix, const char *within, s
 		return false;
 	if (!copy_text(xml, "LastModified", time, sizeof time))
 		return false;
-	marker->deleted_s = date_parse(str_of(time));
-	return marker->deleted_s >= 0;
+	if (!copy_text(xml, "ETag", marker->etag, sizeof marker->etag))
+		marker->etag[0] = 0;
+	marker->is_newest = is_newest_version(xml);
+	marker->written_s = date_parse(str_of(time));
+	return marker->written_s >= 0;
 }
 
-bool s3_parse_markers(struct str body, const char *prefix, const char *within, struct store_markers *markers)
+/* Sets where the next page begins. next_version: empty, unless that is within a key. */
+static bool continue_after(struct str page, const char *prefix, const char *next_version, struct store_markers *markers)
 {
-	struct str page = find_element(body, "ListVersionsResult"), truncated = find_element(page, "IsTruncated");
+	struct str truncated = find_element(page, "IsTruncated");
 	char text[2 * STORE_KEY_BYTES];
 	bool has_next = copy_text(page, "NextKeyMarker", text, sizeof text);
 	struct str next = str_of(text);
 
-	markers->ret_n = 0;
-	for (struct str marker; (marker = take_element(&page, "DeleteMarker")).len >= 0;)
-		if (!add_marker(marker, prefix, within, markers))
-			return false;
 	if (str_is(truncated, "false")) {
-		markers->after[0] = 0;
+		markers->after[0] = markers->after_version[0] = 0;
 		return true;
 	}
-	if (!str_is(truncated, "true") || !has_next || !str_skip_prefix(&next, prefix))
+	if (!str_is(truncated, "true") || !has_next || !str_skip_prefix(&next, prefix) || next.len >= STORE_KEY_BYTES)
 		return false;
-	if (next.len >= STORE_KEY_BYTES || strcmp(next.p, markers->after) <= 0)
+	bool has_next_version = next_version[0] && strcmp(next_version, markers->after_version) != 0;
+
+	if (next.len == 0 || (strcmp(next.p, markers->after) <= 0 && !has_next_version))
 		return false;
 	memcpy(markers->after, next.p, (size_t)next.len + 1);
+	memcpy(markers->after_version, next_version, strlen(next_version) + 1);
 	return true;
+}
+
+bool s3_parse_markers(struct str body, const char *prefix, const char *within, struct store_markers *markers)
+{
+	struct str page = find_element(body, "ListVersionsResult"), rest = page;
+
+	markers->ret_n = 0;
+	for (struct str marker; (marker = take_element(&rest, "DeleteMarker")).len >= 0;)
+		if (is_newest_version(marker) && !add_version(marker, prefix, within, markers))
+			return false;
+	return continue_after(page, prefix, "", markers);
+}
+
+bool s3_parse_versions(struct str body, const char *prefix, const char *within, struct store_markers *versions)
+{
+	struct str page = find_element(body, "ListVersionsResult"), rest = page;
+	char next_version[STORE_VERSION_BYTES];
+
+	if (!copy_text(page, "NextVersionIdMarker", next_version, sizeof next_version))
+		next_version[0] = 0;
+	versions->ret_n = 0;
+	for (struct str version; (version = take_element(&rest, "Version")).len >= 0;)
+		if (!add_version(version, prefix, within, versions))
+			return false;
+	return continue_after(page, prefix, next_version, versions);
+}
+
+bool s3_is_copy_result(struct str body)
+{
+	return find_element(body, "CopyObjectResult").len >= 0;
 }
 
 bool s3_parse_content_range(struct str line, uint64_t *ret_first, uint64_t *ret_last)

@@ -18,7 +18,8 @@
 #define HINT_API "Check that " S3 "endpoint.url is the S3 API, and that the bucket is a general purpose bucket."
 #define HINT_REACH "Check " S3 "endpoint.url, and that the store can be reached."
 #define HINT_LOCKS "Allow s3:GetBucketObjectLockConfiguration, s3:GetObjectRetention and s3:PutObjectRetention."
-#define HINT_MARKERS "Use credentials that have s3:ListBucketVersions and s3:DeleteObjectVersion."
+#define HINT_MARKERS "Use credentials that have s3:ListBucketVersions, s3:DeleteObjectVersion, " \
+		     "s3:GetObjectVersion and s3:PutObject."
 #define BACKOFF_US 50000		/* to twice this before the second attempt; then it triples */
 #define ERROR_MAX_BYTES 65536
 #define LISTING_MAX_BYTES (4u << 20)
@@ -168,7 +169,7 @@ static int judge_broken_transfer(struct attempt *a, enum transfer_result result)
 static int judge_version_failure(struct attempt *a, const struct s3_failure *failure)
 {
 	bool needs_permission = failure->err == E_PERM && strstr(failure->text, "AccessDenied");
-	bool is_about_markers = a->op->action == STORE_LIST_DELETED || a->op->action == STORE_UNDELETE;
+	bool is_about_markers = a->op->action >= STORE_LIST_DELETED;
 
 	if (failure->has_no_lock && a->op->action != STORE_SET_LOCK && !is_about_markers) {
 		a->has_no_lock = true;
@@ -340,16 +341,36 @@ static int run_set_lock(struct attempt *a)
 	return err;
 }
 
-static int run_list_deleted(struct attempt *a)
+static int run_list_versions(struct attempt *a)
 {
-	a->call.after = a->op->markers.after;
+	struct store_op *op = a->op;
+	const char *prefix = a->store->settings.prefix;
+
+	a->call.after = op->markers.after;
+	a->call.version = op->markers.after_version;
 	a->call.continuation = "";
 	a->call.max_keys = STORE_LIST_MAX;
 	int err = run_with_retries(a);
 
-	if (err != OK || s3_parse_markers(body_text(a), a->store->settings.prefix, a->op->key, &a->op->markers))
+	if (err != OK)
 		return err;
+	if (op->action == STORE_LIST_DELETED ? s3_parse_markers(body_text(a), prefix, op->key, &op->markers) :
+					       s3_parse_versions(body_text(a), prefix, op->key, &op->markers))
+		return OK;
 	return fail(a, E_IO, HINT_API, "the response is not a listing of the prefix's versions");
+}
+
+static int run_copy_version(struct attempt *a)
+{
+	must(a->op->version[0]);
+	a->call.version = a->op->version;
+	a->op->put = (struct store_put){ .memory = "" };
+	int err = run_with_retries(a);
+
+	/* S3 sends status 200 before it copies, and reports a failure in the body. */
+	if (err == OK && !s3_is_copy_result(body_text(a)))
+		return fail(a, E_IO, "Run the command again.", "the store has not copied the version");
+	return err;
 }
 
 /* ---- the backend ---- */
@@ -365,7 +386,10 @@ static int run_action(struct attempt *a)
 	case STORE_SET_LOCK:
 		return run_set_lock(a);
 	case STORE_LIST_DELETED:
-		return run_list_deleted(a);
+	case STORE_LIST_VERSIONS:
+		return run_list_versions(a);
+	case STORE_COPY_VERSION:
+		return run_copy_version(a);
 	case STORE_UNDELETE:
 		must(a->op->version[0]);
 		a->call.version = a->op->version;

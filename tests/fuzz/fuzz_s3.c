@@ -43,6 +43,10 @@ static void check_locks_and_markers(struct str text)
 		must(lock.period_s >= 0 && lock.period_s < INT64_MAX / 1000000);
 	if (s3_parse_retention(text, &lock))
 		must(lock.ret_until_s >= 0 && lock.ret_until_s <= INT64_MAX / 1000);
+	if (s3_parse_versions(text, "p/", "t/", &markers))
+		for (uint32_t i = 0; i < markers.ret_n; i++)
+			must(store_is_key(v[i].key) && v[i].version[0] && strlen(v[i].etag) < sizeof v[i].etag);
+	markers = (struct store_markers){ .after = "t/b", .v = v };
 	if (!s3_parse_markers(text, "p/", "t/", &markers))
 		return;
 	must(!markers.after[0] || strcmp(markers.after, "t/b") > 0);

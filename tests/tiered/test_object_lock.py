@@ -110,6 +110,29 @@ def test_the_newest_point_stays_locked_and_comes_back_from_behind_delete_markers
     assert done.returncode == 0 and "is whole" in done.stdout, done.stdout + done.stderr
 
 
+def test_overwritten_objects_come_back(s3, start):
+    options = options_of(s3_settings(s3.url) | {"rsm.config.key.prefix": "a/"})
+    old = start(s3.url)
+    expected = fill(old, s3)
+    destroy(old)
+    keys = list(s3.objects())
+    s3.write("a/notes/of-somebody-else", b"first")
+    s3.write("a/notes/of-somebody-else", b"second")
+    for key in keys:
+        s3.write(key, os.urandom(100))
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:  # more than one page of versions of one key
+        list(pool.map(lambda _: s3.write(keys[0], b"junk"), range(1010)))
+    s3.remove(keys[-1])
+
+    new = start(s3.url)
+    undelete = "backup", "undelete", *options, "--since", "2d"
+    assert as_json(new, *undelete)["reverted_objects"] == len(keys)
+    assert as_json(new, *undelete)["reverted_objects"] == 0
+    assert s3.client.get_object(Bucket=BUCKET, Key="a/notes/of-somebody-else")["Body"].read() == b"second"
+    new.moldau("restore", *options, "--force")
+    assert {topic: read(new, topic) for topic in expected} == expected
+
+
 def test_locks_that_cannot_be_extended_are_a_problem(s3, start, monkeypatch):
     forward = fault_proxy.Handler.forward
 

@@ -17,7 +17,7 @@ static const struct cli_option options[] = {
 	{ "from", true, "ID", "all but status: the backup; delete removes all objects of its cluster" },
 	{ "at", true, "TIME", "verify: the last point before this time, and not the newest" },
 	{ "topic", true, "NAME", "points, verify, delete: only this topic; delete takes a deleted one" },
-	{ "since", true, "TIME", "undelete: the objects that were deleted from this time on" },
+	{ "since", true, "TIME", "undelete: the objects that were deleted or overwritten from this time on" },
 	{ "quorum", true, "HOST:PORT,...", "metadata: the quorum's nodes (default 127.0.0.1:9093, or $MOLDAU_QUORUM)" },
 	{ "tls-certificate", true, "FILE", "metadata: a broker's or node's, as PEM (or $MOLDAU_TLS_CERTIFICATE)" },
 	{ "tls-key", true, "FILE", "metadata: its key (or $MOLDAU_TLS_KEY)" },
@@ -428,17 +428,20 @@ static int undelete_objects(struct backup_session *session)
 {
 	const char *what = "cannot undelete the objects";
 	struct backup_source s = { .port = &session->port };
-	uint64_t removed = 0;
+	uint64_t removed = 0, reverted = 0;
 
 	if (cli_has(session->cli, "from") && !backup_choose(session, &s, NULL))
 		return backup_report_error(&s, what);
-	if (!backup_undelete(&s, cli_time(session->cli, "since", 0), &removed))
+	if (!backup_undelete(&s, cli_time(session->cli, "since", 0), &removed, &reverted))
 		return backup_report_error(&s, what);
 	if (cli_json(session->cli))
-		cli_print_json(json_pack("{sI}", "removed_markers", (json_int_t)removed), JSON_INDENT(2));
+		cli_print_json(json_pack("{sI sI}", "removed_markers", (json_int_t)removed, "reverted_objects",
+					 (json_int_t)reverted),
+			       JSON_INDENT(2));
 	else
-		printf("Delete markers that were removed: %llu. Check the result with `moldau backup verify`.\n",
-		       (unsigned long long)removed);
+		printf("Delete markers that were removed: %llu. Overwritten objects that are back: %llu. Check the "
+		       "result with `moldau backup verify`.\n",
+		       (unsigned long long)removed, (unsigned long long)reverted);
 	return CLI_OK;
 }
 

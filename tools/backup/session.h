@@ -64,6 +64,6 @@ bool backup_has_lock_rule(const struct backup_source *s);
 /* When the first lock of the loaded point and of s->keys ends; 0: an object has none. */
 bool backup_read_locks(struct backup_source *s, int64_t *ret_until_ms);
 /* Removes the delete markers from that time on, of the backup s->id or, if that is zero, of the whole store. */
-bool backup_undelete(struct backup_source *s, int64_t since_ms, uint64_t *ret_removed);
+bool backup_undelete(struct backup_source *s, int64_t since_ms, uint64_t *ret_removed, uint64_t *ret_reverted);
 
 #endif

@@ -392,7 +392,7 @@ static void *thread_main(void *arg)
 		pthread_mutex_unlock(&pool->mutex);
 		if (job->copy.action == STORE_LIST)
 			job->copy.list.entries = mem_alloc(job->copy.list.cap * sizeof(struct store_entry));
-		if (job->copy.action == STORE_LIST_DELETED)
+		if (store_lists_versions(job->copy.action))
 			job->copy.markers.v = mem_alloc(STORE_LIST_MAX * sizeof(struct store_marker));
 		int err = pool->backend->run(pool->backend, job, &job->copy);
 
@@ -640,7 +640,8 @@ static void deliver_result(struct store_job *job)
 		op->list.ret_n = 0;
 	}
 	op->lock = job->copy.lock;
-	if (err == OK && op->action == STORE_LIST_DELETED) {
+	if (err == OK && store_lists_versions(op->action)) {
+		memcpy(op->markers.after_version, job->copy.markers.after_version, sizeof op->markers.after_version);
 		memcpy(op->markers.after, job->copy.markers.after, sizeof op->markers.after);
 		op->markers.ret_n = job->copy.markers.ret_n;
 		memcpy(op->markers.v, job->copy.markers.v, op->markers.ret_n * sizeof *op->markers.v);

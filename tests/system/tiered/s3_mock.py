@@ -156,7 +156,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         key_id, token = f"session-{self.server.sessions}", base64.b64encode(os.urandom(900)).decode()
         expires = int(time.time()) + self.server.session_s
         self.server.keys[key_id] = SECRET, token, expires
-        date = datetime.datetime.fromtimestamp(expires, datetime.UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+        stated = expires - self.server.grace_s
+        date = datetime.datetime.fromtimestamp(stated, datetime.UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
         return {token_name: token, "SecretAccessKey": SECRET, "Expiration": date, "AccessKeyId": key_id}
 
     def serve_pod_identity(self):
@@ -203,6 +204,7 @@ class S3Mock(http.server.ThreadingHTTPServer):
         self.denied = set()  # of PUT, GET, DELETE and LIST
         self.archived, self.demanded_headers = set(), {}  # keys; of every PUT
         self.identity_token, self.sessions, self.session_s = IDENTITY_TOKEN, 0, 3600
+        self.grace_s = 0  # for which credentials are accepted after their stated end
         self.instance_role = "brokers"
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 

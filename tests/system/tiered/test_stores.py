@@ -289,6 +289,13 @@ def test_a_pod_identity_is_renewed_with_the_token_that_the_file_has_then(open_st
         assert "no authorization token in" in open_store(settings).put("key").message
 
 
+def test_expired_credentials_of_an_instance_stay_in_use(open_store):
+    with S3Mock() as s3:
+        s3.grace_s = 2 * s3.session_s
+        store = open_store(without_key(s3.url, aws_instance_metadata_url=s3.url))
+        assert [store.put("key").err for _ in range(3)] == ["OK"] * 3 and s3.sessions == 1
+
+
 def test_an_instance_profile_is_asked_for_only_at_the_address_that_is_set(open_store):
     with S3Mock() as s3:
         settings = without_key(s3.url, aws_instance_metadata_url=s3.url)
