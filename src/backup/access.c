@@ -3,6 +3,7 @@
  *
  * The ACLs that the cluster has for the original's name count first, and then those of the point. If there are none and
  * that leaves the topic open to all, they may have been removed in order to delete it, so the points before are asked.
+ * A take-back leaves the name's ACLs as they are, and only copies them for the kept topic.
  */
 #include "auth/records.h"
 #include "backup/steps.h"
@@ -149,17 +150,17 @@ static bool create_rules(struct backup_source *s, const struct create_acls_reque
 	}
 }
 
-static bool copy_rules(struct backup_restore *r, const struct source_topic *topic, struct rules *rules)
+static bool plan_rules(struct backup_restore *r, const struct source_topic *topic, struct rules *rules)
 {
 	const char *origin = "that the cluster has for its original";
 
 	if (!add_rules_of_cluster(r, rules))
 		return false;
-	if (rules->found == 0) {
+	if (rules->found == 0 && !r->takes_back) {
 		origin = "that it had at the point";
 		add_rules_of_point(rules, &r->nodes);
 	}
-	if (rules->found == 0 && r->target.allows_without_acl && topic->stored.deleted_ms > 0) {
+	if (rules->found == 0 && !r->takes_back && r->target.allows_without_acl && topic->stored.deleted_ms > 0) {
 		origin = "that were removed shortly before its deletion";
 		add_rules_of_earlier_points(&r->source, rules);
 	}
@@ -167,10 +168,10 @@ static bool copy_rules(struct backup_restore *r, const struct source_topic *topi
 		return true;
 	restore_add_difference(r, "acls_created", "%.*s gets the ACLs %s: %d.", rules->name.len, rules->name.p, origin,
 			       rules->request.creations_n);
-	return create_rules(&r->source, &rules->request);
+	return true;
 }
 
-bool restore_topic_acls(struct backup_restore *r, const struct source_topic *topic)
+static bool copy_rules(struct backup_restore *r, const struct source_topic *topic, bool is_preview)
 {
 	struct rules rules = { .original = topic->stored.name,
 			       .name = r->new_name ? str_of(r->new_name) : topic->stored.name };
@@ -178,9 +179,21 @@ bool restore_topic_acls(struct backup_restore *r, const struct source_topic *top
 	if (!r->target.enforces_acls)
 		return true;
 	arena_init(&rules.arena, BACKUP_ARENA_CHUNK, BACKUP_ARENA_MAX);
-	bool ok = copy_rules(r, topic, &rules);
+	bool ok = plan_rules(r, topic, &rules);
 
+	if (ok && !is_preview && rules.request.creations_n > 0)
+		ok = create_rules(&r->source, &rules.request);
 	arena_release(&rules.arena);
 	mem_free(rules.request.creations);
 	return ok;
+}
+
+bool restore_topic_acls(struct backup_restore *r, const struct source_topic *topic)
+{
+	return copy_rules(r, topic, false);
+}
+
+bool restore_preview_acls(struct backup_restore *r, const struct source_topic *topic)
+{
+	return copy_rules(r, topic, true);
 }

@@ -5,6 +5,7 @@
 #include "backup/steps.h"
 #include "base/array.h"
 #include "base/vector.h"
+#include "meta/restore_operations.h"
 
 void restore_add_difference(struct backup_restore *r, const char *kind, const char *format, ...)
 {
@@ -17,6 +18,22 @@ void restore_add_difference(struct backup_restore *r, const char *kind, const ch
 	if (r->differences_n > 0 && strcmp(r->differences[r->differences_n - 1].text, difference.text) == 0)
 		return;
 	vector_append(r->differences, r->differences_n, difference);
+}
+
+void restore_add_obstacle(struct backup_restore *r, const char *kind, const char *format, ...)
+{
+	struct backup_difference obstacle = { .kind = kind };
+	va_list arguments;
+
+	va_start(arguments, format);
+	(void)vsnprintf(obstacle.text, sizeof obstacle.text, format, arguments);
+	va_end(arguments);
+	vector_append(r->obstacles, r->obstacles_n, obstacle);
+}
+
+bool restore_refuse_obstacles(struct backup_restore *r)
+{
+	return r->obstacles_n == 0 || backup_fail(&r->source, RESTORE_FORCE_HINT, "%s", r->obstacles[0].text);
 }
 
 static bool is_excluded(const struct backup_topic *topic)
@@ -51,7 +68,7 @@ static void compare_topic(struct backup_restore *r, const struct source_topic *t
 		restore_add_difference(r, "records_excluded",
 				       "%.*s has backup.enable=false, so it gets only tiered records.", name.len,
 				       name.p);
-	if (r->target.brokers > 0 && t->stored.replication_factor > r->target.brokers)
+	if (!r->takes_back && r->target.brokers > 0 && t->stored.replication_factor > r->target.brokers)
 		restore_add_difference(r, "fewer_replicas", "%.*s had %d replicas, and gets %d.", name.len, name.p,
 				       t->stored.replication_factor, r->target.brokers);
 }

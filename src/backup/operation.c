@@ -1,4 +1,13 @@
-/* operation.c - see operation.h. Each stage may be repeated, by any broker, until the next one has been saved. */
+/*
+ * operation.c - see operation.h. Each stage may be repeated, by any broker, until the next one has been saved.
+ *
+ *   planning --> restoring --> releasing --> done     a deleted topic, or a copy
+ *   planning --> restoring <--> closing ---> done     a take-back; the batch of the exchange ends it
+ *
+ * Release 0.6.0 deleted the present topic first. One of its take-backs that has got so far goes on as it would have:
+ *
+ *   removing --> restoring --> releasing --> keeping --> releasing the kept topic --> done
+ */
 #include "backup/operation.h"
 
 #include <stdio.h>
@@ -32,7 +41,7 @@ static void init_job(struct job *job, const struct backup_host *host, const stru
 			    .until_ms = op->until_ms > 0 ? op->until_ms : -1 },
 		.key = host->key,
 		.topic = copy_option(op->topic, job->topic, sizeof job->topic),
-		.new_name = copy_option(op->name, job->name, sizeof job->name),
+		.new_name = copy_option(op->is_beside ? op->kept_name : op->name, job->name, sizeof job->name),
 		.time_option = copy_option(op->time_option, job->time_option, sizeof job->time_option),
 		.is_clone = op->is_clone,
 		.is_forced = op->is_forced,
@@ -40,6 +49,7 @@ static void init_job(struct job *job, const struct backup_host *host, const stru
 		.accepts_shorter_retention = op->accepts_shorter_retention,
 		.original_id = op->original_id,
 		.operation_id = op->id,
+		.takes_back = op->is_beside,
 		.pinned = { (uint64_t)op->point_sequence, (uint64_t)op->point_random },
 	};
 }
@@ -188,6 +198,7 @@ static void note_failure(struct backup_attempt *a, const struct backup_source *s
 	a->op.hint = str_of(s->hint ? s->hint : "");
 	a->op.progress = STR("");
 	a->op.is_transient = s->failure == FAILURE_TRANSIENT;
+	a->op.is_closing = false;
 	a->op.failures++;
 	if (s->failure == FAILURE_FINAL || (s->failure == FAILURE_LASTING && !a->op.has_changed)) {
 		a->op.stage = STAGE_FAILED;
@@ -197,56 +208,6 @@ static void note_failure(struct backup_attempt *a, const struct backup_source *s
 }
 
 /* ---- one topic ---- */
-
-/* For the topic that had the name, from the newest point of this cluster's own backup. */
-static void init_kept_job(struct job *job, const struct backup_attempt *a)
-{
-	init_job(job, a->host,
-		 &(struct restore_operation){ .id = a->op.id,
-					      .topic = a->op.name,
-					      .name = a->op.kept_name,
-					      .original_id = a->op.former_id,
-					      .accepts_loss = a->op.accepts_loss });
-}
-
-/* BACKUP-16: what is damaged in the backup would be lost with the logs. A topic that is too new for it is not. */
-static bool check_former_topic(struct backup_attempt *a, struct backup_source *s)
-{
-	struct job job;
-	struct backup_source *own = &job.restore.source;
-	struct describe_backup_response state;
-
-	if (!restore_describe(s, false, &state))
-		return false;
-	/* A new clone has no point yet, and the removal waits for its first one. */
-	if (state.point_ms <= 0)
-		return true;
-	init_kept_job(&job, a);
-	bool ok = choose_backup(&job.restore, a->host, true) && backup_load_snapshot(own, (struct tier_name){ 0, 0 });
-
-	if (ok && backup_find_entry(&own->entries, &a->op.former_id, 0))
-		ok = restore_plan_and_check(&job.restore);
-	if (!ok) {
-		(void)backup_fail(s, own->hint, "the present topic could not be kept: %s", own->error);
-		s->failure = own->failure;
-	}
-	backup_restore_release(&job.restore);
-	return ok;
-}
-
-static bool remove_former_topic(struct backup_attempt *a, struct backup_restore *r)
-{
-	struct backup_source *s = &r->source;
-
-	if (a->op.stage < STAGE_REMOVING && !check_former_topic(a, s))
-		return false;
-	if (!enter_stage(a, s, STAGE_REMOVING))
-		return false;
-	backup_progress(s, "storing the present state of %.300s", r->new_name);
-	if (!restore_send_step(s, &(struct restore_backup_request){ .step = RESTORE_REMOVE, .name = a->op.name }))
-		return false;
-	return restore_await_last_point(s, r->new_name);
-}
 
 static bool plan_topic(struct backup_attempt *a, struct backup_restore *r)
 {
@@ -260,6 +221,14 @@ static bool plan_topic(struct backup_attempt *a, struct backup_restore *r)
 	return restore_plan_and_check(r);
 }
 
+/* It is saved with the next stage. A later attempt would otherwise find a newer point. */
+static void note_point(struct backup_attempt *a, const struct backup_restore *r)
+{
+	a->op.point_sequence = (int64_t)r->chosen.version;
+	a->op.point_random = (int64_t)r->chosen.random;
+	a->op.source_topic_id = restore_selected_topic(r)->stored.id;
+}
+
 /* Up to the comparison with the plan. */
 static bool download_topic(struct backup_attempt *a, struct backup_restore *r)
 {
@@ -270,9 +239,73 @@ static bool download_topic(struct backup_attempt *a, struct backup_restore *r)
 	return restore_fill_topic(r);
 }
 
+/* ---- a take-back ---- */
+
+static bool find_obstacles(struct backup_restore *r, const struct present_topic *present)
+{
+	return restore_check_room(r, present) && restore_check_users(r, present);
+}
+
+static bool pass_gate(struct backup_restore *r)
+{
+	struct present_topic present;
+
+	if (r->is_forced)
+		return true;
+	return restore_find_present(r, &present) && find_obstacles(r, &present) && restore_refuse_obstacles(r);
+}
+
+static bool close_present_topic(struct backup_attempt *a, struct backup_restore *r, const struct present_topic *present)
+{
+	/* Each closing holds up transactions, so it is not begun in vain. */
+	if (!r->is_forced && (!restore_check_users(r, present) || !restore_refuse_obstacles(r)))
+		return false;
+	if (!restore_topic_acls(r, restore_selected_topic(r)) || !restore_compare_present(r, present))
+		return false;
+	note_result(a, r);
+	a->op.is_closing = true;
+	a->op.progress = STR("exchanging the topics");
+	return save(a, &r->source) && restore_await_closing(r);
+}
+
+/* BACKUP-16. The agent ends the operation: with the exchange, or as failed if the present topic has been deleted. */
+static bool take_topic_back(struct backup_attempt *a, struct backup_restore *r)
+{
+	struct backup_source *s = &r->source;
+	struct present_topic present;
+
+	if (!plan_topic(a, r))
+		return false;
+	note_point(a, r);
+	if (a->op.stage == STAGE_PLANNING && !pass_gate(r))
+		return false;
+	if (!enter_stage(a, s, STAGE_RESTORING) || !download_topic(a, r) || !restore_find_present(r, &present))
+		return false;
+	bool exists = uuid_eq(&present.id, &a->op.former_id);
+
+	if (exists && !close_present_topic(a, r, &present))
+		return false;
+	const struct restore_backup_request exchange = { .step = RESTORE_EXCHANGE, .name = a->op.kept_name };
+
+	if (!restore_send_step(s, &exchange))
+		return false;
+	a->op.stage = exists ? STAGE_DONE : STAGE_FAILED;
+	return true;
+}
+
+/* ---- a topic whose name is free ---- */
+
+/* Of a take-back of release 0.6.0. */
 static bool keeps_former_topic(const struct restore_operation *op)
 {
 	return !uuid_is_zero(&op->former_id) && !op->is_undo;
+}
+
+static bool confirm_removal(struct backup_attempt *a, struct backup_source *s)
+{
+	if (a->op.stage >= STAGE_RESTORING || !keeps_former_topic(&a->op))
+		return true;
+	return restore_send_step(s, &(struct restore_backup_request){ .step = RESTORE_REMOVE, .name = a->op.name });
 }
 
 static bool restore_asked_topic(struct backup_attempt *a, struct backup_restore *r)
@@ -280,13 +313,9 @@ static bool restore_asked_topic(struct backup_attempt *a, struct backup_restore 
 	struct backup_source *s = &r->source;
 
 	if (a->op.stage < STAGE_RELEASING) {
-		if (!plan_topic(a, r))
+		if (!confirm_removal(a, s) || !plan_topic(a, r))
 			return false;
-		/* It is saved with the next stage. A later attempt would otherwise find a newer point. */
-		a->op.point_sequence = (int64_t)r->chosen.version;
-		a->op.point_random = (int64_t)r->chosen.random;
-		if (a->op.stage < STAGE_RESTORING && keeps_former_topic(&a->op) && !remove_former_topic(a, r))
-			return false;
+		note_point(a, r);
 		if (!enter_stage(a, s, STAGE_RESTORING) || !download_topic(a, r))
 			return false;
 		note_result(a, r);
@@ -294,6 +323,17 @@ static bool restore_asked_topic(struct backup_attempt *a, struct backup_restore 
 	if (!enter_stage(a, s, STAGE_RELEASING) || !restore_release_topic(s, a->op.name))
 		return false;
 	return enter_stage(a, s, keeps_former_topic(&a->op) ? STAGE_KEEPING : STAGE_DONE);
+}
+
+/* For the topic that release 0.6.0 has deleted, from the newest point of this cluster's own backup. */
+static void init_kept_job(struct job *job, const struct backup_attempt *a)
+{
+	init_job(job, a->host,
+		 &(struct restore_operation){ .id = a->op.id,
+					      .topic = a->op.name,
+					      .name = a->op.kept_name,
+					      .original_id = a->op.former_id,
+					      .accepts_loss = a->op.accepts_loss });
 }
 
 static bool restore_kept_topic(struct backup_attempt *a, struct backup_restore *r)
@@ -341,6 +381,8 @@ void backup_attempt_operation(struct backup_attempt *a)
 	init_job(&job, a->host, &a->op);
 	if (!r->topic)
 		ok = restore_whole_cluster(a, r);
+	else if (a->op.is_beside)
+		ok = take_topic_back(a, r);
 	else if (a->op.stage < STAGE_KEEPING)
 		ok = restore_asked_topic(a, r);
 	if (ok && restore_is_running(&a->op)) {
@@ -379,17 +421,25 @@ static int16_t describe_failure(const struct backup_source *s, struct arena *are
 static bool preview(struct backup_restore *r, const struct backup_host *host)
 {
 	struct backup_source *s = &r->source;
+	struct present_topic present;
 
 	if (!choose_backup(r, host, true) || !check_time(s, host))
 		return false;
 	if (r->topic && !restore_await_last_point(s, r->topic))
 		return false;
-	return backup_plan_restore(r);
+	if (!backup_plan_restore(r))
+		return false;
+	if (!r->takes_back)
+		return true;
+	if (!restore_find_present(r, &present) || !restore_preview_acls(r, restore_selected_topic(r)))
+		return false;
+	return restore_compare_present(r, &present) && find_obstacles(r, &present);
 }
 
 void backup_respond_with_plan(const struct backup_host *host, const struct plan_restore_request *request,
 			      struct arena *arena, struct plan_restore_response *ret)
 {
+	bool takes_back = request->topic.len > 0 && str_eq(request->taken_back, request->topic);
 	struct restore_report report;
 	struct buf encoded;
 	struct job job;
@@ -401,7 +451,9 @@ void backup_respond_with_plan(const struct backup_host *host, const struct plan_
 					      .source_id = request->source_id,
 					      .at_ms = request->at_ms,
 					      .until_ms = request->topic.len > 0 ? request->until_ms : 0,
-					      .is_clone = request->is_clone });
+					      .is_clone = request->is_clone,
+					      .is_beside = takes_back,
+					      .kept_name = request->kept_name });
 	job.restore.means_deleted = request->means_deleted;
 	job.restore.skips_offsets = !request->reads_offsets;
 	buf_init(&encoded, BACKUP_OBJECT_BYTES_MAX);

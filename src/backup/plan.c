@@ -159,8 +159,8 @@ static struct source_topic *survey_topic(struct backup_restore *r)
 		}
 		topic->stored.deleted_ms = deleted_ms;
 	}
-	bool has_offsets =
-		topic->is_in_point && s->until_ms <= 0 && (!r->new_name || strcmp(r->new_name, r->topic) == 0);
+	bool is_copy = r->new_name && strcmp(r->new_name, r->topic) != 0 && !r->takes_back;
+	bool has_offsets = topic->is_in_point && s->until_ms <= 0 && !is_copy;
 
 	topic->is_selected = true;
 	topic->offset_partitions = topic->stored.partitions;
@@ -171,6 +171,9 @@ static struct source_topic *survey_topic(struct backup_restore *r)
 static bool plan_topic(struct backup_restore *r)
 {
 	struct backup_source *s = &r->source;
+
+	if (s->until_ms > 0)
+		restore_undo_exchange(r);
 	struct source_topic *topic = survey_topic(r);
 
 	if (topic && topic->is_torn && s->at_ms <= 0 && backup_has_point_before(s, s->until_ms)) {

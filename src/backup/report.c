@@ -92,6 +92,11 @@ static void add_findings(const struct backup_restore *r, bool is_stored, struct 
 		report->differences[report->differences_n++] = (struct restore_report_difference){
 			str_of(r->differences[i].kind), str_of(r->differences[i].text)
 		};
+	report->obstacles = allocate(arena, r->obstacles_n, sizeof *report->obstacles);
+	for (uint32_t i = 0; i < r->obstacles_n && !is_stored; i++)
+		report->obstacles[report->obstacles_n++] = (struct restore_report_difference){
+			str_of(r->obstacles[i].kind), str_of(r->obstacles[i].text)
+		};
 	report->faults = allocate(arena, BACKUP_FAULTS_KEPT, sizeof *report->faults);
 	for (uint32_t i = 0; i < s->faults && i < BACKUP_FAULTS_KEPT; i++)
 		report->faults[report->faults_n++] = (struct restore_report_fault){

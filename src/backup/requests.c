@@ -34,7 +34,7 @@ bool restore_fail_call(struct backup_source *s, struct str subject, int err, int
 	else
 		(void)backup_fail(s, NULL, "%.*s%s%.*s", subject.len, subject.len > 0 ? subject.p : "",
 				  subject.len > 0 ? ": " : "", message.len, message.p);
-	if (err != OK || restore_is_passing(code))
+	if (err != OK || restore_is_passing(code) || code == KAFKA_PREFERRED_LEADER_NOT_AVAILABLE)
 		s->failure = FAILURE_TRANSIENT;
 	else if (code == KAFKA_RESOURCE_NOT_FOUND)
 		s->failure = FAILURE_FINAL;
@@ -126,7 +126,7 @@ static bool commit(struct backup_source *s, const char *group, offsets_call *cal
 	}
 }
 
-static bool commit_share_group(struct backup_source *s, const struct backup_offset *v, size_t n)
+static bool commit_share_group(struct backup_source *s, const struct backup_offset *v, size_t n, struct str name)
 {
 	struct alter_share_group_offsets_request_alter_share_group_offsets_request_partition *partitions =
 		mem_alloc(n * sizeof *partitions);
@@ -135,7 +135,7 @@ static bool commit_share_group(struct backup_source *s, const struct backup_offs
 
 	for (size_t i = 0; i < n; i++) {
 		if (i == 0 || v[i].source != v[i - 1].source) {
-			request.topics[request.topics_n].topic_name = v[i].source->stored.name;
+			request.topics[request.topics_n].topic_name = name.len > 0 ? name : v[i].source->stored.name;
 			request.topics[request.topics_n++].partitions = partitions + i;
 		}
 		partitions[i].partition_index = v[i].partition;
@@ -149,7 +149,7 @@ static bool commit_share_group(struct backup_source *s, const struct backup_offs
 	return ok;
 }
 
-static bool commit_consumer_group(struct backup_source *s, const struct backup_offset *v, size_t n)
+static bool commit_consumer_group(struct backup_source *s, const struct backup_offset *v, size_t n, struct str name)
 {
 	struct offset_commit_request_offset_commit_request_partition *partitions = mem_alloc(n * sizeof *partitions);
 	struct offset_commit_request request;
@@ -159,7 +159,7 @@ static bool commit_consumer_group(struct backup_source *s, const struct backup_o
 	request.topics = mem_alloc(n * sizeof *request.topics);
 	for (size_t i = 0; i < n; i++) {
 		if (i == 0 || strcmp(v[i].topic, v[i - 1].topic) != 0) {
-			request.topics[request.topics_n].name = str_of(v[i].topic);
+			request.topics[request.topics_n].name = name.len > 0 ? name : str_of(v[i].topic);
 			request.topics[request.topics_n++].partitions = partitions + i;
 		}
 		partitions[i] = (struct offset_commit_request_offset_commit_request_partition){
@@ -178,10 +178,10 @@ static bool commit_consumer_group(struct backup_source *s, const struct backup_o
 	return ok;
 }
 
-bool restore_commit_group(struct backup_source *s, const struct backup_offset *v, size_t n)
+bool restore_commit_group(struct backup_source *s, const struct backup_offset *v, size_t n, struct str name)
 {
 	backup_progress(s, "setting the offsets of group %.200s", v->group);
-	return v->is_share ? commit_share_group(s, v, n) : commit_consumer_group(s, v, n);
+	return v->is_share ? commit_share_group(s, v, n, name) : commit_consumer_group(s, v, n, name);
 }
 
 /* -1: it has none. */
@@ -211,10 +211,10 @@ static bool fetch_offsets(struct backup_source *s, const char *group, const stru
 	}
 }
 
-bool restore_compare_group(struct backup_source *s, const struct backup_offset *v, size_t n)
+bool restore_compare_group(struct backup_source *s, const struct backup_offset *v, size_t n, struct str name)
 {
-	struct offset_fetch_request_offset_fetch_request_topic topic = { str_of(v->topic),
-									 mem_alloc(n * sizeof(int32_t)), (int32_t)n };
+	struct offset_fetch_request_offset_fetch_request_topic topic = { name, mem_alloc(n * sizeof(int32_t)),
+									 (int32_t)n };
 	const struct offset_fetch_request request = { .group_id = str_of(v->group), .topics = &topic, .topics_n = 1 };
 	struct offset_fetch_response response;
 

@@ -100,6 +100,7 @@ bool restore_create_topic(struct backup_restore *r, const struct source_topic *t
 		.point_random = t->is_in_point ? (int64_t)s->name.random : 0,
 		.time_option = restore_time_option(r),
 		.operation_id = r->operation_id,
+		.takes_back = r->takes_back,
 	};
 
 	for (int32_t p = 0; p < n; p++) {
@@ -247,7 +248,8 @@ bool restore_await_last_point(struct backup_source *s, const char *topic)
 
 bool restore_fill_topic(struct backup_restore *r)
 {
-	if (!restore_topic_acls(r, restore_selected_topic(r)))
+	/* A take-back creates them last, so that a cancellation leaves none. */
+	if (!r->takes_back && !restore_topic_acls(r, restore_selected_topic(r)))
 		return false;
 	if (r->offsets.n > 0 && !restore_commit_offsets(r))
 		return false;
@@ -335,4 +337,5 @@ void backup_restore_release(struct backup_restore *r)
 	backup_offsets_release(&r->offsets);
 	backup_source_release(&r->source);
 	mem_free(r->differences);
+	mem_free(r->obstacles);
 }

@@ -29,6 +29,7 @@ struct backup_restore {			/* zero but for these first members */
 	struct uuid original_id;	/* not zero: which topic of that name */
 	bool means_deleted;		/* or else the last deleted one */
 	struct uuid operation_id;	/* not zero: the cluster carries it out (operation.h) */
+	bool takes_back;		/* it is built as new_name, and will then be exchanged with the present topic */
 	bool skips_offsets;		/* a preview does without them */
 
 	struct tier_name chosen;	/* the point that the request means; a deleted topic comes from its last one */
@@ -40,6 +41,8 @@ struct backup_restore {			/* zero but for these first members */
 	int64_t oldest_left_out, newest_left_out;	/* offsets that --at would bring, and --until does not */
 	struct backup_difference *differences;
 	uint32_t differences_n;
+	struct backup_difference *obstacles;	/* to a take-back that is not forced */
+	uint32_t obstacles_n;
 	bool has_begun;			/* an earlier run has begun to restore the whole cluster */
 	bool has_shown_differences;
 	bool has_changed;		/* this run may have changed the cluster */

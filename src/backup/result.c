@@ -7,6 +7,7 @@
 #define HINT_DOWNLOAD \
 	"Brokers go on trying; each needs the backup's store. Run the command again when the cause is removed, or " \
 	"with --accept-loss."
+#define HINT_GROUP "Stop or delete that group. With --accept-loss, the topic is restored without its position."
 #define HINT_OTHER "Run it as before to finish it, or delete the topic to cancel it."
 
 static const struct describe_backup_response_download *find_download(const struct describe_backup_response *state,
@@ -59,7 +60,7 @@ static bool follow_downloads(struct backup_restore *r, const struct describe_bac
 		struct source_topic *t =
 			r->topic ? restore_selected_topic(r) : restore_find_topic(&r->source, d->topic);
 
-		if (!t || !is_restored(t) || !str_eq(t->stored.name, d->topic))
+		if (!t || !is_restored(t) || !str_eq(r->topic ? restore_new_name(r) : t->stored.name, d->topic))
 			continue;
 		if (!has_planned_ends(d, t))
 			return fail_with_other_records(&r->source, d->topic);
@@ -89,17 +90,22 @@ static size_t count_group(const struct backup_offsets *offsets, size_t first)
 
 bool restore_commit_offsets(struct backup_restore *r)
 {
+	struct str name = r->topic ? restore_new_name(r) : STR_NULL;
 	struct describe_backup_response state;
 
 	if (!restore_describe(&r->source, true, &state) || !follow_downloads(r, &state))
 		return false;
 	for (size_t first = 0, n = 0; first < r->offsets.n; first += n) {
 		n = count_group(&r->offsets, first);
-		if (restore_commit_group(&r->source, r->offsets.v + first, n))
+		if (restore_commit_group(&r->source, r->offsets.v + first, n, name))
 			continue;
-		/* Only the groups of a running cluster may be at work, and a timeout is no reason to do without. */
+		/* A timeout is no reason to do without. */
 		if (!r->topic || r->source.failure == FAILURE_TRANSIENT)
 			return false;
+		if (!r->accepts_loss) {
+			r->source.hint = HINT_GROUP;
+			return false;
+		}
 		restore_add_difference(r, "offsets_not_set", "%.400s. `moldau groups reset` sets them.",
 				       r->source.error);
 		r->offsets.v[first].is_refused = true;
@@ -115,7 +121,7 @@ static bool compare_offsets(struct backup_restore *r)
 		const struct backup_offset *v = r->offsets.v + first;
 
 		n = count_group(&r->offsets, first);
-		if (!v->is_share && !v->is_refused && !restore_compare_group(&r->source, v, n))
+		if (!v->is_share && !v->is_refused && !restore_compare_group(&r->source, v, n, restore_new_name(r)))
 			return false;
 	}
 	return true;

@@ -60,15 +60,41 @@ bool restore_is_late(const struct backup_source *s, int64_t end_ms);
 bool restore_fail_call(struct backup_source *s, struct str subject, int err, int16_t code, struct str message);
 bool restore_describe(struct backup_source *s, bool is_current, struct describe_backup_response *ret);
 bool restore_send_step(struct backup_source *s, const struct restore_backup_request *request);
-/* The offsets of one group, each with its source. */
-bool restore_commit_group(struct backup_source *s, const struct backup_offset *v, size_t n);
+/* The offsets of one group, each with its source. name: of their only topic in the cluster; null: as in the backup. */
+bool restore_commit_group(struct backup_source *s, const struct backup_offset *v, size_t n, struct str name);
 /* Fails unless the consumer group has these offsets, which are of one topic. */
-bool restore_compare_group(struct backup_source *s, const struct backup_offset *v, size_t n);
+bool restore_compare_group(struct backup_source *s, const struct backup_offset *v, size_t n, struct str name);
 
 /* ---- access.c ---- */
 
 /* For a single topic that exists in the cluster, and is not released yet. */
 bool restore_topic_acls(struct backup_restore *r, const struct source_topic *topic);
+/* Only adds the differences that this would. */
+bool restore_preview_acls(struct backup_restore *r, const struct source_topic *topic);
+
+/* ---- present.c: for a take-back ---- */
+
+struct present_topic {			/* in the source's arena */
+	struct uuid id;			/* zero: there is none */
+	int32_t *brokers, brokers_n;	/* all that run */
+	struct present_replica {
+		int32_t partition, broker;
+	} * replicas;
+	int32_t replicas_n, partitions;
+};
+
+bool restore_find_present(struct backup_restore *r, struct present_topic *ret);
+/* Adds the differences between the present topic and the one that takes its place. */
+bool restore_compare_present(struct backup_restore *r, const struct present_topic *present);
+/* Adds an obstacle for the first broker that lacks room for the restored topic. */
+bool restore_check_room(struct backup_restore *r, const struct present_topic *present);
+
+/* ---- users.c: for a take-back ---- */
+
+/* Adds obstacles for the members of groups, and for open transactions. */
+bool restore_check_users(struct backup_restore *r, const struct present_topic *present);
+/* BACKUP-17, once the topic is closing: waits until nobody is left who would mix the two topics up. */
+bool restore_await_closing(struct backup_restore *r);
 
 /* ---- resume.c ---- */
 
@@ -79,6 +105,8 @@ bool restore_resume_topic(struct backup_restore *r);
 
 /* ---- until.c ---- */
 
+/* If the topic that had the name at until_ms has been taken back since, the plan calls it by that name again. */
+void restore_undo_exchange(struct backup_restore *r);
 /* Sets oldest_left_out and newest_left_out. */
 bool restore_compare_until(struct backup_restore *r, const struct source_topic *t);
 
@@ -88,6 +116,10 @@ bool restore_compare_until(struct backup_restore *r, const struct source_topic *
 bool restore_shortens_history(const struct backup_restore *r);
 void restore_add_difference(struct backup_restore *r, const char *kind, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
+void restore_add_obstacle(struct backup_restore *r, const char *kind, const char *format, ...)
+	__attribute__((format(printf, 3, 4)));
+/* Fails with the first obstacle, if there is one. */
+bool restore_refuse_obstacles(struct backup_restore *r);
 /* Replaces the list by what follows from the plan and the target. */
 void restore_list_differences(struct backup_restore *r);
 

@@ -6,6 +6,7 @@
  */
 #include "backup/steps.h"
 
+#include "base/array.h"
 #include "base/minmax.h"
 
 struct lack {				/* offsets that the point of that time has, and the plan has not */
@@ -23,6 +24,27 @@ static void add_lack(struct lack *lack, const struct backup_entries_entry *then,
 	}
 	lack->oldest += kept_start - then->start;
 	lack->newest += then->end - kept_end;
+}
+
+void restore_undo_exchange(struct backup_restore *r)
+{
+	struct backup_source *s = &r->source;
+	struct backup_source then = { .port = s->port, .id = s->id, .at_ms = s->until_ms };
+	struct source_topic *now = restore_find_topic(s, str_of(r->topic));
+
+	if (!now || !backup_has_point_before(s, s->until_ms))
+		return;
+	/* restore_compare_until() reports a point that cannot be read. */
+	bool is_loaded = backup_load_snapshot(&then, (struct tier_name){ 0, 0 });
+	const struct source_topic *meant = is_loaded ? restore_find_topic(&then, str_of(r->topic)) : NULL;
+
+	for (struct source_topic *t = s->topics; meant && t < array_end(s->topics, s->topics_n); t++) {
+		if (!uuid_eq(&t->stored.id, &meant->stored.id) || str_is(t->stored.name, r->topic))
+			continue;
+		now->stored.name = t->stored.name;
+		t->stored.name = str_of(r->topic);
+	}
+	backup_source_release(&then);
 }
 
 bool restore_compare_until(struct backup_restore *r, const struct source_topic *t)

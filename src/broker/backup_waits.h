@@ -13,16 +13,15 @@
 
 #include "base/conf.h"
 #include "broker/volume.h"
+#include "meta/backups.h"
 
 #define BACKUP_BARRIER_US 45000		/* with a late timer, a commit still waits for less than 50 ms */
-#define BACKUP_ROOM_SHARE 10		/* nothing waits on a volume with less than this part free, */
-#define BACKUP_ROOM_BYTES (UINT64_C(20) << 30)	/* unless that is this much */
 
 static inline bool backup_has_room_to_wait(struct role_env *env)
 {
 	struct disk_space space = volume_space(env);
 
-	return space.free_bytes >= space.total_bytes / BACKUP_ROOM_SHARE || space.free_bytes >= BACKUP_ROOM_BYTES;
+	return space.free_bytes >= (uint64_t)backup_reserved_bytes((int64_t)(space.total_bytes & INT64_MAX));
 }
 
 /* Records and tombstones expire as if the time were so much earlier, so that none goes before it is in the store. */

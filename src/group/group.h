@@ -241,6 +241,8 @@ void reply_after(struct shard *s, struct group_call *c, const void *response);
 
 /* Applies an OffsetCommit value. Errors as shard_replay(). */
 int offset_replay(struct shard *s, const struct record_key *k, struct bytes value) MUST_CHECK;
+/* NULL: there is none. */
+struct goffset *offset_find(const struct group *g, struct str topic, int32_t partition);
 void offset_drop(struct group *g, struct str topic, int32_t partition);
 void offset_forget_progress(struct group *g, struct goffset *o);
 void offsets_free(struct group *g);
@@ -262,6 +264,7 @@ void txn_offsets_supersede(struct shard *s, struct bytes record_key);
 void txn_offsets_write_tombstones(struct shard *s, struct str group);
 /* About what a pending offset counts in group_port.offsets_bytes. */
 int64_t txn_offset_bytes(struct str group, const struct offset_commit *o);
+void txn_offsets_find_producers(struct shard *s, struct str topic, const struct topic_users *users);
 void txn_offsets_free(struct shard *s);
 
 /* ---- consumer_*.c: for a group that has a consumer part --------------------------------------- */

@@ -18,7 +18,7 @@ GROUP_SOURCES += src/group/streams/describe.c src/group/streams/heartbeat.c src/
 	src/group/streams/sticky.c src/group/streams/sticky.h src/group/streams/stored.c src/group/streams/streams.h \
 	src/group/streams/targets.c src/group/streams/tasks.c src/group/streams/tasks.h src/group/streams/topology.c \
 	src/group/streams/topology.h src/group/streams/topology_topics.c
-GROUP_SOURCES += src/group/share_letter.c src/group/share_letter.h
+GROUP_SOURCES += src/group/share_letter.c src/group/share_letter.h src/group/exchange.c
 src_group_libgroup_a_SOURCES = $(GROUP_SOURCES)
 PURE_LIBS += src/group/libgroup.a
 check_LIBRARIES += src/group/libgroupm.a

@@ -18,7 +18,7 @@ static struct gtopic *topic_find(const struct group *g, struct str name)
 	return n ? SMAP_OF(n, struct gtopic, by_name) : NULL;
 }
 
-static struct goffset *offset_find(const struct group *g, struct str topic, int32_t partition)
+struct goffset *offset_find(const struct group *g, struct str topic, int32_t partition)
 {
 	struct gtopic *t = topic_find(g, topic);
 
@@ -199,6 +199,12 @@ static bool has_had_member(const struct group *g)
 	return g->share || g->consumer || g->streams || g->state != GROUP_EMPTY || g->protocol_type.len > 0;
 }
 
+/* Nothing is known of what they do with the group's offsets. */
+static bool has_members_of_unknown_kind(const struct group *g)
+{
+	return g->first && !str_is(g->protocol_type, "consumer");
+}
+
 void shard_commit(struct shard *s, struct group_call *c, struct offset_commit_op *op)
 {
 	must(!s->w.on);
@@ -209,6 +215,8 @@ void shard_commit(struct shard *s, struct group_call *c, struct offset_commit_op
 		e = GE_NON_EMPTY_GROUP;
 	else if (g && g->share)
 		e = GE_GROUP_NOT_FOUND;
+	else if (op->is_of_restore && (!g || !has_members_of_unknown_kind(g)))
+		e = GE_NONE;
 	else if (g && g->consumer)
 		e = consumer_check_commit(g, c->version, op);
 	else if (g && g->streams)

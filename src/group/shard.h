@@ -108,6 +108,7 @@ struct group_topic {			/* a view, valid during the operation */
 	struct str name;
 	struct uuid id;
 	int32_t partitions;
+	bool is_restoring;		/* so no member has read it */
 };
 
 struct create_topics_request_creatable_topic;
@@ -277,6 +278,7 @@ struct offset_commit_op {
 	int64_t retention_ms;		/* v2-4; -1: none */
 	struct offset_commit *v;
 	int32_t n;
+	bool is_of_restore;		/* it names no member, and only topics that are being restored */
 	bool transactional;		/* TxnOffsetCommit, by this producer: */
 	int64_t producer_id;
 	int16_t producer_epoch;
@@ -333,6 +335,21 @@ void shard_describe(struct shard *s, struct str group, struct arena *a, struct d
  * write that this call left went well, for there may be more. */
 bool shard_topics_gone(struct shard *s, bool (*exists)(void *ctx, struct str topic,
 						       const struct uuid *topic_id), void *ctx);
+
+/*
+ * Moves offsets to the name that their topic has now, after an exchange. True: it has left a write, and there may be
+ * more to move.
+ */
+bool shard_follow_renames(struct shard *s);
+
+struct topic_users {
+	void (*on_member)(void *ctx, struct str group, struct str member, bool is_streams);
+	void (*on_producer)(void *ctx, int64_t producer_id);
+	void *ctx;
+};
+
+/* Reports the members of the groups that read the topic, and the producers that have pending offsets of it. */
+void shard_find_users(struct shard *s, struct str topic, const struct topic_users *users);
 
 /* ---- facts ----------------------------------------------------------------------------------- */
 

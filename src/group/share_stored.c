@@ -567,12 +567,24 @@ static void alter_partitions(struct operation *op, struct str group, const alter
 	}
 }
 
+static bool is_of_restore(struct shard *s, const struct alter_share_group_offsets_request *request)
+{
+	struct group_topic t;
+
+	for (int32_t i = 0; i < request->topics_n; i++)
+		if (!s->port->topic_by_name(s->port, request->topics[i].topic_name, &t) || !t.is_restoring)
+			return false;
+	return request->topics_n > 0;
+}
+
 void shard_share_alter_offsets(struct shard *s, struct group_call *c,
 			       const struct alter_share_group_offsets_request *request)
 {
 	struct operation op = begin(s, c, request->group_id);
 	int16_t error = check_changeable(&op, request->group_id, true);
 
+	if (error == KAFKA_NON_EMPTY_GROUP && is_of_restore(s, request))
+		error = KAFKA_NONE;
 	if (!error && !op.g && !reserve(&op, group_bytes(request->group_id)))
 		error = KAFKA_INVALID_COMMIT_OFFSET_SIZE;
 	if (error) {

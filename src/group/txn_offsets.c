@@ -206,6 +206,21 @@ void txn_offsets_write_tombstones(struct shard *s, struct str group)
 	}
 }
 
+void txn_offsets_find_producers(struct shard *s, struct str topic, const struct topic_users *users)
+{
+	for (struct smap_node *n = NULL; (n = smap_each(&s->pending_producers, n)) != NULL;) {
+		const struct pending_producer *producer = SMAP_OF(n, struct pending_producer, by_id);
+		struct record_key k;
+
+		for (const struct pending_offset *o = producer->offsets; o; o = o->next) {
+			if (record_key(o->record_key, &k) != OK || !str_eq(k.topic, topic))
+				continue;
+			users->on_producer(users->ctx, producer->id);
+			break;
+		}
+	}
+}
+
 void txn_offsets_free(struct shard *s)
 {
 	for (struct smap_node *n = smap_each(&s->pending_producers, NULL), *next; n; n = next) {

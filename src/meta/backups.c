@@ -205,26 +205,40 @@ bool meta_backup_keeps_deleted(const struct meta *m)
 	return true;
 }
 
-static bool has_name(const struct meta_backup_node *node, struct str name)
+static bool has_name(const struct meta_backup_node *node, struct str name, bool is_directory)
 {
 	struct backup_topic topic;
 	struct arena arena;
 
 	arena_init(&arena, 256, TOPIC_ARENA_MAX);
-	bool is_same = meta_backup_decode(node, &wire_backup_topic, &arena, &topic) && str_eq(topic.name, name);
+	bool is_same = meta_backup_decode(node, &wire_backup_topic, &arena, &topic) &&
+		       str_eq(is_directory ? backup_directory_of(&topic) : topic.name, name);
 
 	arena_release(&arena);
 	return is_same;
 }
 
-bool meta_backup_keeps_name(const struct meta *m, struct str name, int64_t now_ms)
+static bool keeps_logs(const struct meta *m, struct str name, bool is_directory, int64_t now_ms)
 {
 	struct meta_backup_range nodes = meta_backup_list(m, BACKUP_TOPICS);
 
-	for (uint32_t i = 0; i < nodes.n; i++)
-		if (nodes.v[i]->keep_until_ms > 0 && nodes.v[i]->keep_until_ms > now_ms && has_name(nodes.v[i], name))
+	for (uint32_t i = 0; i < nodes.n; i++) {
+		const struct meta_backup_node *node = nodes.v[i];
+
+		if (node->keep_until_ms > 0 && node->keep_until_ms > now_ms && has_name(node, name, is_directory))
 			return true;
+	}
 	return false;
+}
+
+bool meta_backup_keeps_name(const struct meta *m, struct str name, int64_t now_ms)
+{
+	return keeps_logs(m, name, false, now_ms);
+}
+
+bool meta_backup_keeps_directory(const struct meta *m, struct str directory, int64_t now_ms)
+{
+	return keeps_logs(m, directory, true, now_ms);
 }
 
 /* ---- the age ---- */

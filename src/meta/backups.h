@@ -37,7 +37,8 @@ enum restore_step {			/* sent */
 		    RESTORE_TOPIC,
 		    RESTORE_RELEASE,
 		    RESTORE_FINISH,
-		    RESTORE_REMOVE, /* an operation deletes the topic that it takes back */
+		    RESTORE_REMOVE, /* for an operation of 0.6.0: it fails unless the topic has been deleted */
+		    RESTORE_EXCHANGE, /* the restored topic and the present one get each other's names */
 };
 
 enum backup_phase {			/* of a broker in a round; stored. The next follows when all are in this */
@@ -65,6 +66,14 @@ struct backup_age {
 	char subject[META_BACKUP_SUBJECT_BYTES];	/* empty: nothing waits */
 	bool is_behind;
 };
+
+/* So much of a volume stays free for the topics in use: nothing waits for the backup in it, and no restore takes it. */
+static inline int64_t backup_reserved_bytes(int64_t total_bytes)
+{
+	const int64_t most = INT64_C(20) << 30;
+
+	return total_bytes / 10 < most ? total_bytes / 10 : most;
+}
 
 /* All zero if there is no such node. Results are valid until the next meta_apply(). */
 const struct backup_state *meta_backup_state(const struct meta *m);
@@ -105,6 +114,13 @@ int32_t meta_backup_manager(const struct meta *m);
 bool meta_backup_keeps_deleted(const struct meta *m);
 /* Whether those of a deleted topic of this name still do. */
 bool meta_backup_keeps_name(const struct meta *m, struct str name, int64_t now_ms);
+/* The same for the directory in which they lie. */
+bool meta_backup_keeps_directory(const struct meta *m, struct str directory, int64_t now_ms);
+
+static inline struct str backup_directory_of(const struct backup_topic *topic)
+{
+	return topic->directory.len > 0 ? topic->directory : topic->name;
+}
 
 /* The leader epoch in which this broker led the partition when its topic was deleted; -1: it did not. */
 static inline int32_t backup_last_epoch_of(const struct backup_topic *topic, int32_t partition, int32_t broker_id)

@@ -13,7 +13,7 @@
 #include "meta/streams_config.h"
 
 #define BLOCK_MAGIC 0x4d4f4c44494d4731u	/* "MOLDIMG1" */
-#define BLOCK_VERSION 13
+#define BLOCK_VERSION 14
 
 struct block_text {
 	uint32_t at;
@@ -25,9 +25,10 @@ struct block_topic {
 	struct uuid id;
 	uint32_t first;			/* index of its first partition */
 	int32_t partitions;
-	uint32_t internal;
+	uint16_t internal, is_closing;
 	uint32_t mirror_state;
-	struct block_text mirror_record;
+	struct block_text mirror_record, directory;
+	int64_t exchanged_ms;
 	struct image_conf conf;
 };
 

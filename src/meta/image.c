@@ -46,8 +46,8 @@ static bool contents_ok(const struct image *im)
 	for (uint32_t i = 0; i < h->topics_n; i++) {
 		const struct block_topic *t = &im->topics[i];
 
-		if (!text_ok(h, t->name) || !text_ok(h, t->mirror_record) || t->partitions < 0 ||
-		    t->first > h->parts_n ||
+		if (!text_ok(h, t->name) || !text_ok(h, t->mirror_record) || !text_ok(h, t->directory) ||
+		    t->partitions < 0 || t->first > h->parts_n ||
 		    (uint32_t)t->partitions > h->parts_n - t->first || im->by_id[i] >= h->topics_n)
 			return false;
 	}
@@ -182,6 +182,13 @@ int32_t image_controller(const struct image *im)
 	return im->h->controller;
 }
 
+struct str image_topic_name(const struct image *im, const struct uuid *id, const char *otherwise)
+{
+	struct image_topic topic;
+
+	return im && image_topic_by_id(im, id, &topic) ? topic.name : str_of(otherwise);
+}
+
 uint32_t image_topics(const struct image *im)
 {
 	return im->h->all_topics_n;
@@ -212,6 +219,7 @@ static void read_own_topic(const struct image *im, uint32_t idx, struct image_to
 		.partitions = t->partitions, .conf = t->conf, .first = first_own_handle(im) + t->first,
 		.mirror = { (enum mirror_topic_state)t->mirror_state,
 			    { im->p + t->mirror_record.at, t->mirror_record.len } },
+		.directory = text(im, t->directory), .is_closing = t->is_closing != 0, .exchanged_ms = t->exchanged_ms,
 	};
 }
 

@@ -73,6 +73,7 @@ struct image_limits {			/* of this broker, all workers together */
 	uint64_t tier_copy_rate, tier_fetch_rate;	/* remote.log.manager.*.max.bytes.per.second; 0: no limit */
 	uint64_t tier_search_timeout_ms;	/* remote.list.offsets.request.timeout.ms */
 	int64_t backup_interval_ms, backup_retention_ms;	/* the first is 0 below feature level 4 */
+	uint64_t names_stamp;		/* changes when a topic gets another name; 0: none ever has */
 	uint32_t starts_at_tier_end;	/* follower.fetch.last.tiered.offset.enable */
 	uint32_t uses_tiering;		/* some topic of the cluster is tiered, or was; or it has to do with backups */
 	struct image_features features;	/* of the cluster */
@@ -123,6 +124,9 @@ struct image_topic {
 	int32_t partitions;		/* all of 0 .. partitions - 1 exist */
 	struct image_conf conf;
 	struct topic_mirror mirror;
+	struct str directory;		/* meta/directories.h */
+	bool is_closing;		/* it is about to be exchanged (BACKUP-17) */
+	int64_t exchanged_ms;		/* when a restored topic took its former name; 0: not lately */
 	uint32_t first;			/* handle for image_part() */
 };
 
@@ -194,6 +198,8 @@ int32_t image_controller(const struct image *im);	/* some live broker; -1: none 
 
 bool image_topic_by_name(const struct image *im, struct str name, struct image_topic *ret);
 bool image_topic_by_id(const struct image *im, const struct uuid *id, struct image_topic *ret);
+/* `otherwise` if the image, which may be NULL, lacks the topic. */
+struct str image_topic_name(const struct image *im, const struct uuid *id, const char *otherwise);
 uint32_t image_topics(const struct image *im);
 uint32_t image_parts(const struct image *im);		/* of all topics */
 /* The `first` of each topic is different, and below this. */

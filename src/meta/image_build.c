@@ -8,7 +8,9 @@
 #include "meta/block.h"
 #include "meta/dead_letters.h"
 #include "meta/group_config.h"
+#include "meta/directories.h"
 #include "meta/level.h"
+#include "meta/restore_operations.h"
 #include "meta/mirrors.h"
 #include "meta/subscription.h"
 #include "meta/state.h"
@@ -420,6 +422,9 @@ static void fill_topics(struct meta *m, const struct conf *c, int32_t self, stru
 		o.internal = meta_topic_internal(str_of(t->name));
 		o.mirror_state = t->mirror.state;
 		o.mirror_record = put(b, (struct str){ (const char *)t->mirror.record.p, t->mirror.record.len });
+		o.directory = t->directory ? put(b, str_of(t->directory)) : o.name;
+		o.is_closing = meta_operation_is_closing(m, t);
+		o.exchanged_ms = meta_operation_exchanged_ms(m, t);
 		o.conf = *meta_topic_conf(m, c, self, t);
 		if (str_is(str_of(t->name), "__consumer_offsets"))	/* a committed offset is not old by its age */
 			o.conf.cleanup = CLEANUP_COMPACT;
@@ -601,6 +606,7 @@ static void fill_tier_limits(const struct meta *m, const struct conf *c, int32_t
 	limits->backup_retention_ms = (int64_t)own_long(m, c, self, "backup.retention.ms");
 	if (meta_level(m) >= META_LEVEL_BACKUPS)
 		limits->backup_interval_ms = (int64_t)own_long(m, c, self, "backup.interval.ms");
+	limits->names_stamp = m->operations ? meta_names_stamp(m) : 0;
 	limits->uses_tiering = m->uses_tiering || m->backups || m->operations || limits->backup_interval_ms > 0;
 }
 

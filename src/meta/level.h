@@ -28,6 +28,7 @@ enum meta_level {			/* stored; one for each release */
 		  META_LEVEL_BACKUPS, /* commit 6b50d36f: backups, adoption; the first one that is finalized */
 		  META_LEVEL_RESTORE_POINTS, /* commit 9b192879: restore points, handovers, history ids, ELECT-4 */
 		  META_LEVEL_STREAMS, /* release 0.6.0: streams groups, dead letters of share groups */
+		  META_LEVEL_EXCHANGES, /* release 0.7.0: topics that change names, or lie in another directory */
 };
 
 /*
@@ -35,7 +36,7 @@ enum meta_level {			/* stored; one for each release */
  * with the name of its own level instead, or the next release would turn it off in every cluster that is not yet
  * finalized. tools/build/check-levels.sh lists the files that may use this name.
  */
-#define META_LEVEL_NEWEST META_LEVEL_STREAMS
+#define META_LEVEL_NEWEST META_LEVEL_EXCHANGES
 
 /* m must follow META_LEVEL_DIRECTORY. To tell levels below META_LEVEL_BACKUPS apart, it must follow /brokers too. */
 enum meta_level meta_level(const struct meta *m);

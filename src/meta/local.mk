@@ -18,3 +18,4 @@ src_meta_libmeta_a_SOURCES += %D%/restore_operations.c %D%/restore_operations.h 
 PURE_LIBS += src/meta/libmeta.a
 META_LIBS = src/meta/libmeta.a src/wire/libwire.a $(CONF_LIBS)
 src_meta_libmeta_a_SOURCES += %D%/balancing.c %D%/balancing.h
+src_meta_libmeta_a_SOURCES += %D%/directories.c %D%/directories.h %D%/admin/exchange.c %D%/admin/exchange.h

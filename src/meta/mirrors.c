@@ -111,17 +111,20 @@ bool meta_read_topic_mirror(struct mp_reader *r, struct meta_topic *t)
 	return true;
 }
 
-void meta_put_mirror_topic(struct buf *b, const struct uuid *id, int32_t partitions, struct topic_mirror mirror)
+void meta_put_mirror_topic(struct buf *b, const struct uuid *id, int32_t partitions, const char *directory,
+			   struct topic_mirror mirror)
 {
+	bool is_mirror = mirror.state != MIRROR_TOPIC_NONE;
+
 	buf_init(b, TOPIC_VALUE_MAX);
-	if (mirror.state == MIRROR_TOPIC_NONE) {
-		meta_put_topic(b, id, partitions);
-		return;
-	}
-	mp_put_array(b, 5);
-	mp_put_int(b, META_FORMAT);
+	mp_put_array(b, 3U + (directory != NULL) + 2U * is_mirror);
+	mp_put_int(b, directory ? META_TOPIC_FORMAT_DIRECTORY : META_FORMAT);
 	mp_put_bin(b, id->b, sizeof id->b);
 	mp_put_int(b, partitions);
+	if (directory)
+		mp_put_str(b, str_of(directory));
+	if (!is_mirror)
+		return;
 	mp_put_int(b, mirror.state);
 	mp_put_bytes(b, mirror.record);
 }

@@ -80,6 +80,54 @@ const struct meta_operation *meta_operation_reserving(const struct meta *m, stru
 	return node;
 }
 
+bool meta_operation_is_closing(const struct meta *m, const struct meta_topic *t)
+{
+	const struct meta_operation *node = meta_operation_by_name(m, str_of(t->name));
+
+	return node && restore_is_running(&node->op) && node->op.is_closing && uuid_eq(&node->op.former_id, &t->id);
+}
+
+int64_t meta_operation_exchanged_ms(const struct meta *m, const struct meta_topic *t)
+{
+	const struct meta_operation *node;
+
+	for (uint32_t i = 0; t->directory && (node = meta_operation_at(m, i)) != NULL; i++)
+		if (node->op.is_beside && node->op.stage == STAGE_DONE && uuid_eq(&node->op.former_id, &t->id))
+			return node->op.ended_ms;
+	return 0;
+}
+
+static bool reads_topic(const struct restore_operation *op, const struct backup_topic *topic)
+{
+	if (!restore_is_running(op))
+		return false;
+	return str_eq(op->topic, topic->name) || uuid_eq(&op->source_topic_id, &topic->id);
+}
+
+const struct meta_operation *meta_operation_reading(const struct meta *m, const struct backup_topic *topic)
+{
+	const struct meta_operation *node;
+
+	for (uint32_t i = 0; (node = meta_operation_at(m, i)) != NULL; i++)
+		if (reads_topic(&node->op, topic))
+			break;
+	return node;
+}
+
+int64_t meta_operations_oldest_point(const struct meta *m)
+{
+	const struct meta_operation *node;
+	int64_t oldest = INT64_MAX;
+
+	for (uint32_t i = 0; (node = meta_operation_at(m, i)) != NULL; i++) {
+		const struct restore_operation *op = &node->op;
+
+		if (restore_is_running(op) && op->point_sequence > 0 && op->point_sequence < oldest)
+			oldest = op->point_sequence;
+	}
+	return oldest;
+}
+
 /* ---- the feed ---- */
 
 bool meta_operations_cover(struct str path)
@@ -138,6 +186,10 @@ int meta_operations_apply(struct meta *m, const struct meta_change *c)
 		return E_BAD;
 	forget_operation(all, c->path);
 	vector_append(all->v, all->n, node);
+	struct meta_topic *topic = meta_topic(m, node->op.name);
+
+	if (topic)			/* the image says whether it is closing */
+		meta_topic_changed(m, topic);
 	return OK;
 }
 

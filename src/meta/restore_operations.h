@@ -12,20 +12,22 @@
 
 #define META_OPERATIONS_PATH "/cluster/restores"
 #define RESTORE_FUTURE_HINT "A time without a zone is UTC. Add your zone, as in 10:30+01:00, or give such as 15m."
+#define RESTORE_FORCE_HINT "--force goes on regardless: it fences the members and aborts the transactions."
 #define RESTORE_MANAGED_REFUSAL \
 	"A managed cluster restores only single topics of its own backup. For a whole backup, use " \
 	"`moldau clusters restore`."
 
-enum restore_stage {			/* stored, and passed in this order */
-		     STAGE_PLANNING,
-		     STAGE_REMOVING, /* the topic that has the name is deleted, and gets its last point */
-		     STAGE_RESTORING,
-		     STAGE_RELEASING, /* the result was compared with the request */
-		     STAGE_KEEPING, /* the removed topic is restored under its other name */
-		     STAGE_RELEASING_KEPT,
-		     STAGE_DONE,
-		     STAGE_FAILED,
-		     STAGE_CANCELLED,
+/* Stored, and passed in this order. The stages marked 0.6.0 occur only in a take-back that this release has begun. */
+enum restore_stage {
+	STAGE_PLANNING,
+	STAGE_REMOVING, /* 0.6.0: the topic that has the name is deleted, and gets its last point */
+	STAGE_RESTORING,
+	STAGE_RELEASING, /* the result was compared with the request */
+	STAGE_KEEPING, /* 0.6.0: the removed topic is restored under its other name */
+	STAGE_RELEASING_KEPT, /* 0.6.0 */
+	STAGE_DONE,
+	STAGE_FAILED,
+	STAGE_CANCELLED,
 };
 
 struct meta_operation {
@@ -53,6 +55,14 @@ const struct meta_operation *meta_operation_by_name(const struct meta *m, struct
 const struct meta_operation *meta_operation_by_id(const struct meta *m, const struct uuid *id);
 /* BACKUP-15: the running one that is to create a topic of this name. */
 const struct meta_operation *meta_operation_reserving(const struct meta *m, struct str name);
+/* BACKUP-17: whether a running one is about to exchange this topic. */
+bool meta_operation_is_closing(const struct meta *m, const struct meta_topic *t);
+/* When one has given this topic's name to another; 0: none that is still recorded has. */
+int64_t meta_operation_exchanged_ms(const struct meta *m, const struct meta_topic *t);
+/* BACKUP-18: a running one that needs, or may yet choose, this topic of the backup. */
+const struct meta_operation *meta_operation_reading(const struct meta *m, const struct backup_topic *topic);
+/* BACKUP-18: the sequence of the oldest point that a running one has chosen; INT64_MAX: none has. */
+int64_t meta_operations_oldest_point(const struct meta *m);
 
 /* For state.c. */
 bool meta_operations_cover(struct str path);

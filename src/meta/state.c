@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "meta/backups.h"
 #include "meta/deleted_topics.h"
+#include "meta/directories.h"
 #include "meta/level.h"
 #include "meta/links.h"
 #include "meta/mirrors.h"
@@ -26,6 +27,7 @@ struct meta *meta_open(void)
 static void topic_free(struct meta_topic *t)
 {
 	mem_free(t->name);
+	mem_free(t->directory);
 	mem_free(t->parts);
 	mem_free((void *)(uintptr_t)t->mirror.record.p);
 	mem_free(t);
@@ -73,6 +75,7 @@ void meta_free(struct meta *m)
 	meta_backups_release(m);
 	meta_operations_release(m);
 	mem_free(m->topics);
+	mem_free((void *)m->renamed);
 	mem_free(m->unsettled);
 	mem_free(m->confs);
 	mem_free(m->brokers);
@@ -296,8 +299,19 @@ static struct meta_topic *topic_make(struct meta *m, struct str name)
 	return insert((void ***)&m->topics, &m->topics_n, &m->topics_cap, at, t);
 }
 
-static void forget_topic(struct meta *m, const struct meta_topic *t)
+/* An exchange has put another topic under this name. Its partitions come with the same zxid, before or after this. */
+static void replace_topic(struct meta *m, struct meta_topic *t, int32_t partitions)
 {
+	while (t->parts_n > partitions)
+		m->replicas_n -= t->parts[--t->parts_n].replicas.n;
+	for (int32_t i = 0; i < t->parts_n; i++)
+		t->parts[i].slot = UINT32_MAX;
+	t->conf_stamp = 0;
+}
+
+static void forget_topic(struct meta *m, struct meta_topic *t)
+{
+	meta_set_directory(m, t, STR(""));
 	for (int32_t i = 0; i < t->parts_n; i++)
 		m->replicas_n -= t->parts[i].replicas.n;
 	meta_count_hosted(m, t, -1);
@@ -318,17 +332,26 @@ static int apply_topic(struct meta *m, struct str name, const struct meta_change
 		return OK;
 	}
 	struct mp_reader r = mp_open(c->value);
-	int rc = format_of(&r);
+
+	mp_array(&r);
+	int64_t format = mp_int(&r);
+
+	if (!r.bad && format != META_FORMAT && format != META_TOPIC_FORMAT_DIRECTORY)
+		return E_VERSION;
 	struct bytes id = mp_bin(&r);
 	int64_t parts = mp_int(&r);
+	struct str directory = format == META_TOPIC_FORMAT_DIRECTORY ? mp_str(&r) : STR("");
 
-	if (rc != OK)
-		return rc;
+	if (!meta_directory_is_valid(directory))
+		return E_BAD;
 	if (r.bad || id.len != 16 || parts < 0 || parts > 1000000 || name.len > META_NAME_MAX)
 		return E_BAD;
 	struct meta_topic *t = topic_make(m, name);
 
 	meta_topic_changed(m, t);
+	if (t->version >= 0 && memcmp(t->id.b, id.p, 16) != 0)
+		replace_topic(m, t, (int32_t)parts);
+	meta_set_directory(m, t, directory);
 	memcpy(t->id.b, id.p, 16);
 	t->version = c->version;
 	parts_grow(t, (int32_t)parts);

@@ -6,7 +6,7 @@
  * format number 1):
  *
  *   /topics                         changed with each create, so that creators see each other
- *   /topics/<name>                  [1, id, partitions]
+ *   /topics/<name>                  [1, id, partitions]; mirrors.h and directories.h have the longer forms
  *   /topics/<name>/<p>              [1, leader, leader epoch, partition epoch, [replicas], [isr], [elr]]
  *                                   or [2, the same, min_isr, synced, [last known elr], [reported], longest,
  *                                   longest end, lost directory, adding, removing] unless all of those have their
@@ -62,6 +62,7 @@
 
 #define META_REPLICAS_MAX 16
 #define META_FORMAT 1
+#define META_TOPIC_FORMAT_DIRECTORY 2	/* of a topic's node; from level 7 */
 #define META_PART_FORMAT 2		/* of a partition's node */
 #define META_PART_FORMAT_EPOCH 3	/* the same with longest_epoch */
 #define META_PART_FORMAT_COPIES 4	/* the same with durable_copies, former and successor; from level 5 */
@@ -129,6 +130,7 @@ struct meta_topic {
 	bool review_due;		/* written by the agent, with the next one */
 	struct meta_hosted hosted;
 	char *name;
+	char *directory;		/* NULL: its name; see directories.h */
 	struct uuid id;
 	int32_t version;
 	int32_t parts_n;
@@ -238,6 +240,8 @@ struct meta {
 	struct meta_level_node level;
 	struct meta_topic **topics;
 	uint32_t topics_n, topics_cap;
+	struct meta_topic **renamed;	/* those whose directory does not tell their name */
+	uint32_t renamed_n;
 	struct meta_conf **confs;
 	uint32_t confs_n, confs_cap;
 	struct meta_broker *brokers;	/* sorted by id */

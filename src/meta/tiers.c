@@ -5,6 +5,7 @@
 #include "base/search.h"
 #include "base/text.h"
 #include "base/vector.h"
+#include "meta/directories.h"
 #include "wire/mp.h"
 
 #define TIERING_FORMAT 2
@@ -156,6 +157,9 @@ static int apply_partition(struct meta *m, struct meta_tier_topic *t, struct str
 	t->parts[p] = tier;
 	struct meta_topic *owner = t->name ? meta_topic(m, str_of(t->name)) : NULL;
 
+	/* The node may have been created with the name that its topic had before an exchange. */
+	if (owner && owner->directory && !uuid_eq(&owner->id, &t->id) && !c->deleted)
+		owner = meta_topic_by_id(m, &t->id);
 	if (owner && p < owner->parts_n && owner->parts[p].slot != UINT32_MAX)	/* the agent has a slot to tell */
 		meta_unsettle(m, owner);
 	return OK;

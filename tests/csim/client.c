@@ -15,7 +15,8 @@ int16_t client_version(const struct client *c, int16_t key)
 {
 	switch (key) {
 	case KAFKA_PRODUCE:
-		if (c->partition->topic->recreated)	/* by id, so that no late request reaches the next topic */
+		/* By id, so that no late request reaches the next topic. */
+		if (c->partition && c->partition->topic->recreated)
 			return 13;
 		return world.transaction_version == 1 ? 11 : 12;
 	case KAFKA_END_TXN:

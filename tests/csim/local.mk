@@ -14,7 +14,7 @@ tests_csim_run_SOURCES += %D%/tiers.h %D%/tier/faults.c %D%/tier/checks.c %D%/ti
 	%D%/tier/copy.c
 tests_csim_run_SOURCES += %D%/mirror/mirrors.h %D%/mirror/mirror_admin.c %D%/mirror/mirror_checks.c
 tests_csim_run_SOURCES += %D%/backup/backups.h %D%/backup/backups.c %D%/backup/points.c %D%/backup/restore.c \
-	%D%/backup/requests.c
+	%D%/backup/requests.c %D%/backup/users.c %D%/backup/take_back.c %D%/backup/take_back.h
 tests_csim_run_SOURCES += %D%/liveness/trial.h %D%/liveness/trial.c %D%/liveness/power.c %D%/liveness/advice.c \
 	%D%/liveness/overload.c %D%/liveness/burst.c %D%/liveness/replication.c
 # These sources of the daemons are compiled again, with their planted bugs; so are those of libpartm.a.
@@ -27,7 +27,7 @@ tests_csim_run_SOURCES += src/broker/agent/agent_register.c src/txn/store.c
 tests_csim_run_SOURCES += src/broker/mirror/partition.c src/broker/mirror/offsets.c
 tests_csim_run_SOURCES += src/broker/tier/backup/upload.c src/broker/tier/backup/download.c src/backup/restore.c
 tests_csim_run_SOURCES += src/broker/tier/backup/entries.c src/broker/tier/backup/sweep.c
-tests_csim_run_SOURCES += src/backup/plan.c src/meta/admin/restore_requests.c
+tests_csim_run_SOURCES += src/backup/plan.c src/meta/admin/restore_requests.c src/backup/users.c
 tests_csim_run_SOURCES += src/broker/coordinator/txn_barrier.c
 tests_csim_run_SOURCES += src/broker/tier/owner.c
 tests_csim_run_SOURCES += %D%/letters/letters.c %D%/letters.h src/broker/coordinator/share/letter_writer.c

@@ -23,7 +23,7 @@ static struct uuid topic_id(struct group_port *port, struct str topic)
 static bool topic_by_id(struct group_port *port, const struct uuid *id, struct group_topic *ret)
 {
 	(void)port;
-	*ret = (struct group_topic){ STR("t"), *id, 4 };
+	*ret = (struct group_topic){ STR("t"), *id, 4, false };
 	return true;
 }
 
@@ -37,7 +37,7 @@ static struct consumer_timeouts share_timeouts(struct group_port *port, struct s
 static bool topic_by_name(struct group_port *port, struct str name, struct group_topic *ret)
 {
 	(void)port;
-	*ret = (struct group_topic){ name, { { 1 } }, 4 };
+	*ret = (struct group_topic){ name, { { 1 } }, 4, false };
 	return name.len % 2 == 1;
 }
 

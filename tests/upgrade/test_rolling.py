@@ -18,7 +18,11 @@ from sharewire import COPY, LETTER_TOPIC, LETTERS_ENABLED, REJECT, Member, confi
 from storage.test_replica_recovery import COMPACTED, SETTINGS, compact_away, move
 from storage.test_replication import send
 from tiered.test_backup import as_json, destroy, outcome, produce, read, store_of, wait_backed_up
+from tiered.test_restore_again import hide_records, put_back
+from tiered.test_restore_operations import ALL, GOOD, restores, wait_downloading
+from tiered.test_restore_points import now
 
+WITHOUT_EXCHANGES = f"{BUILD}/releases/53427912/build"
 WITHOUT_OPERATIONS = f"{BUILD}/releases/9b192879/build"
 LAST = f"{BUILD}/releases/6b50d36f/build"
 WITHOUT_LEVELS = f"{BUILD}/releases/bbc9dade/build"
@@ -151,7 +155,7 @@ def finalize(cluster):
     wait_for("all nodes are upgraded", lambda: status(cluster)["can_finalize"])
     assert "raised the feature level" in cluster.moldau("upgrade", "finalize").stdout
     for broker in cluster.brokers.values():
-        wait_for("the directory has the level", lambda b=broker: "moldau.feature.level=6" in
+        wait_for("the directory has the level", lambda b=broker: "moldau.feature.level=7" in
                  Path(b.log_dir, "meta.properties").read_text())
 
 
@@ -296,12 +300,44 @@ def test_one_upgraded_broker_restores_a_topic_and_takes_none_back(tmp_path):
         wait_backed_up(cluster)
         assert "earlier release" in outcome(cluster, "topics", "restore", "t", "--as", "copy")[1]
         restart_broker(cluster, 1, BUILD)
-        assert "could not be kept" in outcome(cluster, "topics", "restore", "t", "--at", "0s", "--yes")[1]
+        assert "moldau upgrade finalize" in outcome(cluster, "topics", "restore", "t", "--at", "0s", "--yes")[1]
         cluster.moldau("topics", "delete", "t")
         cluster.moldau("topics", "restore", "t")
         restart_broker(cluster, 1, WITHOUT_OPERATIONS)
         assert [read(cluster, "t", partition) for partition in range(PARTITIONS)] == [[(0, b"a")]] * PARTITIONS
         assert not any("makes no sense" in broker.log() for broker in cluster.brokers.values())
+
+
+def test_a_take_back_of_release_0_6_0_ends_after_the_upgrade(tmp_path):
+    with hosts(WITHOUT_EXCHANGES, store_settings(tmp_path) | {"backup.interval.ms": 500}) as cluster:
+        cluster.store, hidden = tmp_path, {}
+        cluster.objects = lambda suffix: tmp_path.rglob("*" + suffix)
+        for topic in "finished", "cancelled":
+            cluster.create_topic(topic)
+            produce(cluster, topic, [b"payload"] * 2)
+        wait_backed_up(cluster)
+        right = now()
+        for topic in "finished", "cancelled":
+            produce(cluster, topic, [b"bad payload"])
+        wait_backed_up(cluster)
+        hide_records(cluster, hidden)
+        for topic in "finished", "cancelled":
+            cluster.moldau("topics", "restore", topic, "--at", right, "--yes", "--no-wait")
+            wait_downloading(cluster, topic)
+        for number in 1, 2, 3:
+            restart_quorum_node(cluster, number, BUILD)
+            restart_broker(cluster, number, BUILD)
+        cluster.moldau("topics", "restore", "cancelled", "--cancel", "--no-wait")
+        put_back(hidden)
+        wait_for("both", lambda: [op["state"] for op in restores(cluster).values()] == ["done"] * 2, 180)
+        assert read(cluster, "finished") == GOOD
+        assert read(cluster, "finished-before-restore") == read(cluster, "cancelled") == ALL
+
+        again = "topics", "restore", "cancelled", "--at", right, "--yes"
+        assert "moldau upgrade finalize" in outcome(cluster, *again)[1]
+        finalize(cluster)
+        cluster.moldau(*again)
+        assert (read(cluster, "cancelled"), read(cluster, "cancelled-before-restore")) == (GOOD, ALL)
 
 
 def test_streams_groups_wait_for_finalize():

@@ -36,7 +36,8 @@ static const struct cli_option options[] = {
 	{ "as", true, "NEW", "restore: as a copy under this name" },
 	{ "keep-as", true, "NAME", "restore: the name under which the present topic is kept" },
 	{ "yes", false, NULL, "restore: take an existing topic back without asking" },
-	{ "replace", false, NULL, "restore: take the place of a running one that has asked for something else" },
+	{ "force", false, NULL, "restore: take it back although it is in use; fences members, aborts transactions" },
+	{ "replace", false, NULL, "restore: take the place of another request, or repeat one that has ended" },
 	{ "watch", false, NULL, "restore: wait for the one that is under way" },
 	{ "accept-loss", false, NULL, "restore: go on without the records of missing or damaged objects" },
 	CLI_COMMON

@@ -156,7 +156,7 @@ static const char *plural_ending(int64_t count)
 static void print_take_back(const struct command *cmd)
 {
 	const char *name = cmd->request.name.p;
-	/* A replaced restore has removed the topic already. */
+	/* A replaced restore of release 0.6.0 has removed the topic already. */
 	int64_t offsets = cmd->op.has_changed ? -1 : count_present_offsets(cmd->k, name);
 	char size[64] = "";
 
@@ -164,8 +164,7 @@ static void print_take_back(const struct command *cmd)
 		snprintf(size, sizeof size, ", which has %lld offset%s,", (long long)offsets, plural_ending(offsets));
 	printable_line(cmd->out, "The present %s%s is kept as %.*s.", name, size, (int)cmd->op.kept_name.len,
 		       cmd->op.kept_name.p);
-	fputs("Stop its clients first. They wait during the restore, and a group with members gets no offsets.\n",
-	      cmd->out);
+	fputs("It stays in use until the restored topic is whole. Then the two are exchanged in one step.\n", cmd->out);
 }
 
 static void print_preview(const struct command *cmd)
@@ -190,6 +189,9 @@ static void print_preview(const struct command *cmd)
 	for (int32_t i = 0; i < report->differences_n; i++)
 		printable_line(cmd->out, "* %.*s", (int)report->differences[i].message.len,
 			       report->differences[i].message.p);
+	for (int32_t i = 0; i < report->obstacles_n; i++)
+		printable_line(cmd->out, "! %.*s", (int)report->obstacles[i].message.len,
+			       report->obstacles[i].message.p);
 	fflush(cmd->out);
 }
 
@@ -205,6 +207,8 @@ static int fetch_preview(struct command *cmd, bool reads_offsets)
 		.is_clone = q->is_clone,
 		.means_deleted = !uuid_is_zero(&cmd->op.original_id),
 		.reads_offsets = reads_offsets,
+		.taken_back = cmd->op.is_beside ? q->name : STR_NULL,
+		.kept_name = cmd->op.is_beside ? cmd->op.kept_name : STR(""),
 	};
 	struct plan_restore_response response;
 	int status = backup_call_reader(cmd->k, KAFKA_PLAN_RESTORE, &request, &response, "cannot read the backup");
@@ -428,11 +432,21 @@ static int run_cancel(struct command *cmd)
 	return CLI_OK;
 }
 
+static bool is_obstructed(const struct command *cmd)
+{
+	return cmd->preview.obstacles_n > 0 && !cmd->request.is_forced;
+}
+
 static int run_dry(struct command *cmd)
 {
 	bool is_resumed;
 	int status = is_single(cmd) ? send_request(cmd, true, &is_resumed) : CLI_OK;
 
+	/* It shows what another take-back would do. */
+	if (status == CLI_OK && is_single(cmd) && cmd->op.stage == STAGE_DONE) {
+		cmd->request.replaces_running = true;
+		status = send_request(cmd, true, &is_resumed);
+	}
 	if (status == CLI_OK)
 		status = fetch_preview(cmd, true);
 	if (status != CLI_OK)
@@ -443,7 +457,7 @@ static int run_dry(struct command *cmd)
 		print_preview(cmd);
 	else
 		restore_print_report(&cmd->preview, false, true);
-	return cmd->preview.faults_n > 0 ? CLI_FAILED : CLI_OK;
+	return cmd->preview.faults_n > 0 || is_obstructed(cmd) ? CLI_FAILED : CLI_OK;
 }
 
 /* The request then names the point that was shown. */
@@ -457,16 +471,40 @@ static int preview_and_confirm(struct command *cmd)
 	if (cmd->preview.loses_records && !cmd->request.accepts_loss)
 		return backup_print_error(WHAT, STR("the topic would lack records that it had at that time"),
 					  STR("Choose another point, or give them up with --accept-loss."));
+	if (is_obstructed(cmd))
+		return backup_print_error("nothing was changed", cmd->preview.obstacles[0].message,
+					  STR(RESTORE_FORCE_HINT));
 	cmd->request.point_sequence = cmd->preview.point_sequence;
 	cmd->request.point_random = cmd->preview.point_random;
 	return confirm_take_back(cmd);
 }
 
+/* cmd->op has ended, and was asked for with the same words. Exit status 0 must not claim a state that has passed. */
+static int review_repetition(struct command *cmd, bool *ret_is_resumed)
+{
+	const struct start_restore_request *q = &cmd->request;
+	struct restore_report report;
+
+	if (decode_report(cmd, cmd->op.report, &report) &&
+	    count_present_offsets(cmd->k, q->name.p) == find_selected(&report)->offsets)
+		return CLI_OK;
+	if (q->at_ms != cmd->op.at_ms || q->until_ms != cmd->op.until_ms || q->time_option.len == 0)
+		return backup_print_error("nothing was changed",
+					  STR("this restore was carried out before, and the topic has been used since"),
+					  STR("--watch shows its result. --replace takes the topic back once more, by "
+					      "the time that the option means now."));
+	/* A fixed time means the same point again. */
+	cmd->request.replaces_running = true;
+	return send_request(cmd, true, ret_is_resumed);
+}
+
 static int run_start(struct command *cmd)
 {
-	bool is_resumed;
+	bool is_resumed = false;
 	int status = send_request(cmd, true, &is_resumed);
 
+	if (status == CLI_OK && is_resumed && cmd->op.stage == STAGE_DONE)
+		status = review_repetition(cmd, &is_resumed);
 	if (status != CLI_OK)
 		return status;
 	/* With its id, the request stays that operation's if it ends meanwhile. */
@@ -484,7 +522,8 @@ static int run_start(struct command *cmd)
 		fprintf(cmd->out, "This restore was asked for before, and keeps its point of %s (%s).\n",
 			backup_local_time(point_ms(&cmd->op), local), backup_time(point_ms(&cmd->op), utc));
 	}
-	fputs("The cluster carries the restore out, also if this command is interrupted.\n", cmd->out);
+	if (restore_is_running(&cmd->op))
+		fputs("The cluster carries the restore out, also if this command is interrupted.\n", cmd->out);
 	fflush(cmd->out);
 	return follow(cmd);
 }
@@ -518,6 +557,7 @@ static bool read_request(struct command *cmd, const char *topic)
 		.taken_back = STR_NULL,
 		.kept_name = str_of(cli_value(c, "keep-as", "")),
 		.replaces_running = cli_has(c, "replace"),
+		.reviews_repetition = true,
 	};
 	os_random(&cmd->request.id, sizeof cmd->request.id);
 	/* An empty name would mean the whole cluster. */

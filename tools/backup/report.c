@@ -18,26 +18,35 @@ static json_t *topic_json(const struct restore_report_topic *t)
 			 (json_int_t)t->tiered_bytes, "partitions", partitions);
 }
 
+static json_t *differences_json(const struct restore_report_difference *v, int32_t n)
+{
+	json_t *list = json_array();
+
+	for (int32_t i = 0; i < n; i++)
+		json_array_append_new(list, json_pack("{so so}", "kind", str_to_json(v[i].kind), "message",
+						      str_to_json(v[i].message)));
+	return list;
+}
+
 json_t *restore_report_json(const struct restore_report *r, bool is_dry_run)
 {
-	json_t *topics = json_array(), *differences = json_array(), *faults = json_array();
+	json_t *topics = json_array(), *faults = json_array();
+	json_t *differences = differences_json(r->differences, r->differences_n);
 
 	for (int32_t i = 0; i < r->topics_n; i++)
 		json_array_append_new(topics, topic_json(&r->topics[i]));
-	for (int32_t i = 0; i < r->differences_n; i++)
-		json_array_append_new(differences, json_pack("{so so}", "kind", str_to_json(r->differences[i].kind),
-							     "message", str_to_json(r->differences[i].message)));
 	for (const struct restore_report_fault *f = r->faults; f < array_end(r->faults, r->faults_n); f++)
 		json_array_append_new(faults, json_pack("{so si so}", "topic", str_to_json(f->topic), "partition",
 							(int)f->partition, "message", str_to_json(f->message)));
-	return json_pack("{so sb sb sI so so si si si si si so sb so sI so}", "backup_id",
+	return json_pack("{so sb sb sI so so si si si si si so sb so sI so so}", "backup_id",
 			 backup_id_json(&r->backup_id), "dry_run", is_dry_run, "was_finished", r->was_finished,
 			 "time_ms", (json_int_t)r->time_ms, "complete_ms",
 			 r->complete_ms >= 0 ? json_integer(r->complete_ms) : json_null(), "topics", topics, "groups",
 			 (int)r->groups, "acls", (int)r->acls, "quotas", (int)r->quotas, "users", (int)r->users,
 			 "users_left_out", (int)r->users_left_out, "faults", faults, "is_exact", r->is_exact,
 			 "differences", differences, "points", (json_int_t)r->points, "first_point_ms",
-			 r->points > 0 ? json_integer(r->first_point_ms) : json_null());
+			 r->points > 0 ? json_integer(r->first_point_ms) : json_null(), "obstacles",
+			 differences_json(r->obstacles, r->obstacles_n));
 }
 
 /* ---- text ---- */

@@ -12,7 +12,7 @@ static const struct cli_option options[] = {
 	{ "at", true, "TIME", "the last point before this time; ISO 8601, or such as 15m for that long ago" },
 	{ "dry-run", false, NULL, "list what is there and how old it is; with --config it needs no cluster" },
 	{ "clone", false, NULL, "make a second cluster, which never changes the original's objects" },
-	{ "force", false, NULL, "do not wait to see whether the original still runs" },
+	{ "force", false, NULL, "do not wait for the original to stop; with --topic, fence its clients" },
 	{ "accept-loss", false, NULL, "go on without the records of missing or damaged objects" },
 	{ "accept-shorter-retention", false, NULL, "go on although this cluster keeps its backup for less long" },
 	{ "topic", true, "NAME", "only this topic, also a deleted one, into a running cluster" },
@@ -42,7 +42,7 @@ static const char *find_usage_error(const struct cli *c)
 	for (size_t i = 0; i < sizeof of_operations / sizeof *of_operations && backup_names_store(c); i++)
 		if (cli_has(c, of_operations[i]))
 			return "that option is for a restore that the cluster carries out: leave --config out";
-	if (cli_has(c, "force") && (cli_has(c, "topic") || cli_has(c, "clone")))
+	if (cli_has(c, "force") && (cli_has(c, "clone") || (cli_has(c, "topic") && backup_names_store(c))))
 		return "--force is for a restore that replaces the original";
 	if (cli_time(c, "until", 1) <= 0 || cli_time(c, "at", 1) <= 0)
 		return "the time is too early";

@@ -11,6 +11,7 @@
 #include "broker/tallies.h"
 #include "controller/handover.h"
 #include "controller/partition.h"
+#include "meta/directories.h"
 #include "meta/level.h"
 #include "part/recovery/damage.h"
 #include "part/role.h"
@@ -438,7 +439,7 @@ void agent_review_slot(struct agent *a, uint32_t slot)
 	if (!a->table_open || slot >= part_slots_end(a->env->table))
 		return;
 	part_slot_key(a->env->table, slot, &key);
-	struct meta_topic *t = meta_topic(a->m, str_of(key.topic));
+	struct meta_topic *t = meta_topic_by_directory(a->m, str_of(key.topic));
 
 	if (t)
 		t->review_due = true;

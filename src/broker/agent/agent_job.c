@@ -552,7 +552,7 @@ static bool needs_kept_name(const struct job *j)
 	int64_t now_ms = cluster_now_ms(j->a->env);
 
 	for (int32_t i = 0; i < q->topics_n && !q->validate_only; i++)
-		if (meta_backup_keeps_name(j->a->m, q->topics[i].name, now_ms))
+		if (control_name_awaits_backup(j->a->m, q->topics[i].name, now_ms))
 			return true;
 	return false;
 }
@@ -614,7 +614,7 @@ bool agent_jobs(struct agent *a)
 			describe_problems(j);
 		else if (j->api->key == KAFKA_DESCRIBE_QUORUM)
 			quorum_inquiry_respond(j->inquiry, j->req, j->res);
-		if (agent_deletes_topics(j->api->key, j->req) && agent_makes_points(a) &&
+		if (j->api->key == KAFKA_DELETE_TOPICS && agent_makes_points(a) &&
 		    control_keeps_deleted_logs(a->m, a->env->conf))
 			(void)agent_ask_for_point(a);
 		count_unclean_elections(j);

@@ -4,6 +4,7 @@
 #include "broker/agent/agent.h"
 #include "broker/agent/backup.h"
 #include "controller/partition.h"
+#include "meta/directories.h"
 #include "meta/level.h"
 #include "part/history.h"
 #include "broker/limit.h"
@@ -129,7 +130,7 @@ static void open_slot(struct agent *a, struct meta_topic *t, int32_t idx)
 					      meta_restore_is_open(&a->m->restore) };
 	uint32_t slot;
 
-	memcpy(key.topic, t->name, strlen(t->name) + 1);
+	memcpy(key.topic, meta_topic_directory(t), strlen(meta_topic_directory(t)) + 1);
 	int rc = part_slot_open(a->env->table, &key, &slot);
 
 	if (rc != OK && rc != E_EXIST) {
@@ -382,7 +383,7 @@ void agent_parts_gone(struct agent *a)
 		if (s == PART_FREE || s == PART_DELETING)
 			continue;
 		part_slot_key(table, slot, &key);
-		const struct meta_topic *t = meta_topic(a->m, str_of(key.topic));
+		const struct meta_topic *t = meta_topic_by_directory(a->m, str_of(key.topic));
 
 		if (!agent_replica_is_gone(a, t, key.partition) && (t->version < 0 || uuid_eq(&t->id, &key.topic_id)) &&
 		    !agent_is_from_before_undeletion(a, t, slot))

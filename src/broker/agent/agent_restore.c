@@ -16,6 +16,7 @@
 #include "broker/problems.h"
 #include "controller/restore.h"
 #include "log/log.h"
+#include "meta/directories.h"
 #include "meta/level.h"
 
 #define RETRY_US 20000
@@ -174,20 +175,12 @@ static void explain_waiting(struct agent *a)
 
 /* ---- declaring replicas ---- */
 
-static struct meta_topic *find_topic_by_id(const struct meta *m, const struct uuid *id)
-{
-	for (uint32_t i = 0; i < m->topics_n; i++)
-		if (uuid_eq(&m->topics[i]->id, id))
-			return m->topics[i];
-	return NULL;
-}
-
 static bool has_directory(struct agent *a, const struct meta_topic *t, int32_t partition)
 {
 	struct log_path path;
 	struct uuid id;
 
-	log_path_folder(&path, a->env->log_dir, t->name, partition);
+	log_path_folder(&path, a->env->log_dir, meta_topic_directory(t), partition);
 	return log_topic_id_read(a->env->disk, path.s, &id) == OK && uuid_eq(&id, &t->id);
 }
 
@@ -200,9 +193,9 @@ static struct meta_topic *find_unlisted_topic(struct agent *a, const char *name,
 	bool is_stray = agent_parse_stray_name(name, &id, ret_partition);
 
 	if (is_stray)
-		t = find_topic_by_id(a->m, &id);
+		t = meta_topic_by_id(a->m, &id);
 	else if (log_folder_is(name, &topic, ret_partition))
-		t = meta_topic(a->m, topic);
+		t = meta_topic_by_directory(a->m, topic);
 	/* Of a stray directory and another one, the other counts. */
 	return t && agent_replica_is_gone(a, t, *ret_partition) && has_directory(a, t, *ret_partition) != is_stray ?
 	       t : NULL;

@@ -6,6 +6,7 @@
 #include "broker/problems.h"
 #include "log/log.h"
 #include "meta/deleted_topics.h"
+#include "meta/directories.h"
 
 #define RECOUNT_US 30000000		/* an operator may have deleted them */
 #define KEPT_FILE "/kept"		/* empty: the list of deleted topics does not decide about this directory */
@@ -14,7 +15,7 @@
 static bool is_stray(struct agent *a, const char *name, struct str *topic, int32_t *partition)
 {
 	return log_folder_is(name, topic, partition) && topic->len <= META_NAME_MAX &&
-	       agent_replica_is_gone(a, meta_topic(a->m, *topic), *partition);
+	       agent_replica_is_gone(a, meta_topic_by_directory(a->m, *topic), *partition);
 }
 
 /* As Kafka does: they get another name and stay. If the topic is there again one day, so are its records.

@@ -10,6 +10,7 @@
 #include "log/log.h"
 #include "meta/admin/backup_requests.h"
 #include "meta/admin/restore_requests.h"
+#include "meta/directories.h"
 #include "meta/level.h"
 #include "part/role.h"
 #include "wire/kafka_error.h"
@@ -53,7 +54,7 @@ static bool reaches_other_tenant(struct control *x, const struct uuid *backup_id
 	if (!meta_conf(x->m, "brokers", STR(META_CONFIGURATION)))
 		return false;
 	if (q->step != RESTORE_TOPIC)
-		return q->step != RESTORE_RELEASE && q->step != RESTORE_REMOVE;
+		return q->step != RESTORE_RELEASE && q->step != RESTORE_REMOVE && q->step != RESTORE_EXCHANGE;
 	return q->download.len > 0 &&
 	       wire_decode(&wire_backup_download, 0, q->download.p, (size_t)q->download.len, x->arena,
 			   &download) == OK &&
@@ -63,18 +64,9 @@ static bool reaches_other_tenant(struct control *x, const struct uuid *backup_id
 static void take_restore_step(struct agent *a, struct control *x, const struct restore_backup_request *q,
 			      struct restore_backup_response *r)
 {
-	if (control_step_needs_round(x->m, q) && agent_makes_points(a))
-		(void)agent_ask_for_point(a);
 	control_take_restore_step(x, q, r);
 	if (q->step == RESTORE_NODES && r->error_code == KAFKA_NONE)
 		restore_access(a, x, q->nodes);
-}
-
-bool agent_deletes_topics(int16_t key, const void *request)
-{
-	if (key == KAFKA_RESTORE_BACKUP)
-		return ((const struct restore_backup_request *)request)->step == RESTORE_REMOVE;
-	return key == KAFKA_DELETE_TOPICS;
 }
 
 void agent_decide_backup_request(struct agent *a, struct control *x, struct str peer, int16_t key, const void *request,
@@ -196,44 +188,67 @@ static bool read_waiting_topic(const struct agent *a, const struct meta_backup_n
 	if (!node || node->keep_until_ms == 0 || node->keep_until_ms <= cluster_now_ms(a->env))
 		return false;
 	/* The topic may have been deleted to make room. */
-	if (!backup_has_room_to_wait(a->env))
+	if (!backup_has_room_to_wait(a->env) || a->unhosted > 0)
 		return false;
 	return meta_backup_decode(node, &wire_backup_topic, arena, ret);
 }
 
-/* After a power loss the log may be shorter than what its leader had committed, and than what the backup has. */
-static bool resumes_leadership(const struct agent *a, uint32_t slot, int32_t epoch)
+/*
+ * Whether the replica has all that was committed. After a power loss its log may be shorter, even than what the backup
+ * has. One that has a role has been open since before the deletion.
+ */
+static bool is_trusted(const struct agent *a, uint32_t slot)
 {
-	struct part_table *table = a->env->table;
+	enum part_state state = part_slot_state(a->env->table, slot);
+	struct part_role role = part_get_role(a->env->table, slot);
 
-	if (epoch < 0 || !a->storage.clean)
+	if (state != PART_OPENING && state != PART_ONLINE)
 		return false;
-	if (part_slot_state(table, slot) == PART_OPENING)
+	return !role.suspect && (role.leader_epoch >= 0 || a->storage.clean);
+}
+
+static bool is_successor(const struct backup_topic *topic, int32_t partition, int32_t broker_id)
+{
+	for (int32_t i = 0; partition < topic->successors_n && i < topic->successors[partition].brokers_n; i++)
+		if (topic->successors[partition].brokers[i] == broker_id)
+			return true;
+	return false;
+}
+
+/* False: it cannot. */
+static bool take_leadership(const struct agent *a, uint32_t slot, int32_t epoch)
+{
+	if (part_slot_state(a->env->table, slot) == PART_OPENING)
 		return true;
-	if (part_slot_state(table, slot) != PART_ONLINE)
-		return false;
-	struct part_role role = part_get_role(table, slot);
+	int err = part_become_leader(a->env->table, slot, epoch);
 
-	if (role.leader_epoch >= 0 || role.suspect)
-		return false;
-	int err = part_become_leader(table, slot, epoch);
-
+	bell_mark(a->env->bells, PROC_STORAGE, slot);
 	return err == OK || err == E_AGAIN;
+}
+
+static bool keeps_replica(const struct agent *a, const struct backup_topic *topic, uint32_t slot, int32_t partition)
+{
+	int32_t epoch = backup_last_epoch_of(topic, partition, a->env->node_id);
+	struct part_view view;
+
+	/* An earlier leader may lack records that its successor has committed, so the epoch has to be the last one. */
+	if (part_view(a->env->table, slot, &topic->id, partition, &view) == OK && view.leads &&
+	    partition < topic->leader_epochs_n && topic->leader_epochs[partition] == view.leader_epoch)
+		return true;
+	if (!is_trusted(a, slot))
+		return false;
+	if (epoch >= 0)
+		return take_leadership(a, slot, epoch);
+	return is_successor(topic, partition, a->env->node_id);
 }
 
 bool agent_keeps_for_backup(const struct agent *a, uint32_t slot, const struct part_key *key)
 {
 	struct backup_topic topic;
-	struct part_view view;
 	struct arena arena;
-	bool keeps = read_waiting_topic(a, meta_backup_node(a->m, BACKUP_TOPICS, &key->topic_id, -1), &arena, &topic);
+	bool keeps = read_waiting_topic(a, meta_backup_node(a->m, BACKUP_TOPICS, &key->topic_id, -1), &arena, &topic) &&
+		     keeps_replica(a, &topic, slot, key->partition);
 
-	/* An earlier leader may lack records that its successor has committed. */
-	if (keeps && part_view(a->env->table, slot, &key->topic_id, key->partition, &view) == OK && view.leads)
-		keeps = key->partition < topic.leader_epochs_n &&
-			topic.leader_epochs[key->partition] == view.leader_epoch;
-	else if (keeps)
-		keeps = resumes_leadership(a, slot, backup_last_epoch_of(&topic, key->partition, a->env->node_id));
 	arena_release(&arena);
 	return keeps;
 }
@@ -241,11 +256,12 @@ bool agent_keeps_for_backup(const struct agent *a, uint32_t slot, const struct p
 /* Without its directory, the slot would get an empty log, and the backup would take that for the last state. */
 static bool has_directory(const struct agent *a, const struct backup_topic *topic, int32_t partition)
 {
+	struct str directory = backup_directory_of(topic);
 	char name[META_NAME_MAX + 20];
 	struct log_path path;
 	struct uuid id;
 
-	(void)snprintf(name, sizeof name, "/%.*s-%d", topic->name.len, topic->name.p, partition);
+	(void)snprintf(name, sizeof name, "/%.*s-%d", directory.len, directory.p, partition);
 	log_path_init(&path, a->env->log_dir);
 	log_path_add(&path, name);
 	return log_topic_id_read(a->env->disk, path.s, &id) == OK && uuid_eq(&id, &topic->id);
@@ -253,11 +269,17 @@ static bool has_directory(const struct agent *a, const struct backup_topic *topi
 
 static void reopen_logs(struct agent *a, const struct backup_topic *topic)
 {
-	if (topic->name.len > META_NAME_MAX || meta_topic(a->m, topic->name))
+	struct str directory = backup_directory_of(topic);
+	int32_t self = a->env->node_id;
+
+	if (!meta_directory_is_valid(directory) || meta_topic_by_directory(a->m, directory))
 		return;
-	for (int32_t p = 0; p < topic->partitions; p++)
-		if (backup_last_epoch_of(topic, p, a->env->node_id) >= 0 && has_directory(a, topic, p))
-			agent_open_deleted_replica(a, topic->name, &topic->id, p);
+	for (int32_t p = 0; p < topic->partitions; p++) {
+		bool is_needed = backup_last_epoch_of(topic, p, self) >= 0 || is_successor(topic, p, self);
+
+		if (is_needed && has_directory(a, topic, p))
+			agent_open_deleted_replica(a, directory, &topic->id, p);
+	}
 }
 
 void agent_reopen_for_backup(struct agent *a)

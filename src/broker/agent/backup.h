@@ -7,7 +7,6 @@
 /* peer: as in broker/forward.h. */
 void agent_decide_backup_request(struct agent *a, struct control *x, struct str peer, int16_t key, const void *request,
 				 void *response);
-bool agent_deletes_topics(int16_t key, const void *request);
 /* Adds moldau_backup_age_seconds, unless backups are off or the age is not known. */
 void agent_render_backup_age(const struct agent *a, struct buf *page);
 /* A reason if backups are on and this broker cannot make them; otherwise NULL. */
@@ -20,7 +19,7 @@ int64_t agent_ask_for_point(struct agent *a);
 bool agent_awaits_point(const struct agent *a, int64_t round);
 /* BACKUP-11: whether the replica in this slot, whose topic is deleted, has to stay for its last point. */
 bool agent_keeps_for_backup(const struct agent *a, uint32_t slot, const struct part_key *key);
-/* The same after a clean restart: gives those of them a slot again that this broker led. */
+/* The same after a clean restart: gives those of them a slot again. */
 void agent_reopen_for_backup(struct agent *a);
 /* BACKUP-13: whether the replica in this slot is the one that the topic had before it was deleted and restored. */
 bool agent_is_from_before_undeletion(const struct agent *a, const struct meta_topic *t, uint32_t slot);

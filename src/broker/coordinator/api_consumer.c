@@ -67,7 +67,7 @@ static bool topic_by_name(struct group_port *port, struct str name, struct group
 
 	if (!image_topic_by_name(groups_process_of(port)->im, name, &t))
 		return false;
-	*ret = (struct group_topic){ t.name, t.id, t.partitions };
+	*ret = (struct group_topic){ t.name, t.id, t.partitions, topic_is_restoring(t.mirror) };
 	return true;
 }
 
@@ -77,7 +77,7 @@ static bool topic_by_id(struct group_port *port, const struct uuid *id, struct g
 
 	if (!image_topic_by_id(groups_process_of(port)->im, id, &t))
 		return false;
-	*ret = (struct group_topic){ t.name, t.id, t.partitions };
+	*ret = (struct group_topic){ t.name, t.id, t.partitions, topic_is_restoring(t.mirror) };
 	return true;
 }
 

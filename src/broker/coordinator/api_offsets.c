@@ -34,6 +34,19 @@ static bool is_late_copy(const struct greq *q, const struct offset_commit *o)
 	       (t.mirror.state == MIRROR_TOPIC_NONE || t.mirror.state >= MIRROR_TOPIC_STOPPING);
 }
 
+/* No member can have read such topics, so a restore may set their offsets while the group is at work on others. */
+static bool is_of_restore(const struct greq *q, const struct offset_commit_op *op)
+{
+	struct image_topic t;
+
+	if (op->generation >= 0 || op->member.len > 0 || !q->p->im)
+		return false;
+	for (int32_t i = 0; i < op->n; i++)
+		if (!image_topic_by_id(q->p->im, &op->v[i].topic_id, &t) || !topic_is_restoring(t.mirror))
+			return false;
+	return op->n > 0;
+}
+
 void api_commit_run(struct greq *q, struct gshard *sh)
 {
 	const struct offset_commit_request *m = q->msg;
@@ -64,6 +77,7 @@ void api_commit_run(struct greq *q, struct gshard *sh)
 			if (o->error == KAFKA_NONE && is_late_copy(q, o))
 				o->error = KAFKA_POLICY_VIOLATION;
 		}
+	op->is_of_restore = is_of_restore(q, op);
 	shard_commit(sh->s, &q->call.call, op);
 }
 
@@ -176,13 +190,35 @@ struct fetch_all {			/* collects the offsets of a group, one topic after the oth
 	bool full;
 };
 
-/* KIP-447: a consumer must not start from an offset that an open transaction may replace. */
-static void hide_if_pending(struct greq *q, struct gshard *sh, struct str group, struct str topic, fetched_part *part)
+/* Kafka's error code, which clients retry, if a consumer must not start from this offset yet. */
+static int16_t check_stable(struct greq *q, struct gshard *sh, struct str group, struct str topic, int32_t partition)
 {
-	if (((const struct offset_fetch_request *)q->msg)->require_stable &&
-	    shard_offset_pending(sh->s, group, topic, part->partition_index))
-		*part = (fetched_part){ .partition_index = part->partition_index, .committed_offset = -1,
-			.committed_leader_epoch = -1, .metadata = STR(""), .error_code = KAFKA_UNSTABLE_OFFSET_COMMIT };
+	bool requires_stable = ((const struct offset_fetch_request *)q->msg)->require_stable;
+	struct image_topic t = { .is_closing = false };
+
+	if (q->p->im && image_limits(q->p->im).uses_tiering)
+		(void)image_topic_by_name(q->p->im, topic, &t);
+	/* BACKUP-17: it would go on in the restored topic with its position in the present one. */
+	if (t.is_closing)
+		return requires_stable ? KAFKA_UNSTABLE_OFFSET_COMMIT : KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
+	if (!requires_stable)
+		return KAFKA_NONE;
+	/* A restore, or an open transaction (KIP-447), may yet replace the offset. */
+	if (topic_is_restoring(t.mirror) || shard_offset_pending(sh->s, group, topic, partition))
+		return KAFKA_UNSTABLE_OFFSET_COMMIT;
+	return KAFKA_NONE;
+}
+
+static void hide_if_unstable(struct greq *q, struct gshard *sh, fetched_group *g, struct str topic, fetched_part *part)
+{
+	int16_t error = check_stable(q, sh, g->group_id, topic, part->partition_index);
+
+	if (error == KAFKA_NONE)
+		return;
+	*part = (fetched_part){ .partition_index = part->partition_index, .committed_offset = -1,
+		.committed_leader_epoch = -1, .metadata = STR(""), .error_code = error };
+	if (error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS)	/* clients expect it for the whole group */
+		g->error_code = error;
 }
 
 static void fill(fetched_part *to, int32_t partition, const struct offset_found *f)
@@ -225,11 +261,11 @@ static void on_offset(void *ctx, struct str topic, const struct uuid *id, int32_
 		return;
 	}
 	fill(&t->partitions[t->partitions_n], partition, f);
-	hide_if_pending(x->q, x->sh, x->g->group_id, topic, &t->partitions[t->partitions_n++]);
+	hide_if_unstable(x->q, x->sh, x->g, topic, &t->partitions[t->partitions_n++]);
 }
 
 /* One topic that was asked for. */
-static bool fetch_topic(struct greq *q, struct gshard *sh, struct str group, struct str name, struct uuid id,
+static bool fetch_topic(struct greq *q, struct gshard *sh, fetched_group *g, struct str name, struct uuid id,
 			const int32_t *parts, int32_t n, int16_t error, fetched_topic *to)
 {
 	int16_t e = api_resolve_topic(q, &name, &id, 0);
@@ -246,11 +282,11 @@ static bool fetch_topic(struct greq *q, struct gshard *sh, struct str group, str
 		struct offset_found f = { -1, -1, STR("") };
 
 		if (sh && !(by_id && e))
-			shard_offset(sh->s, group, name, &id, parts[i], &f);
+			shard_offset(sh->s, g->group_id, name, &id, parts[i], &f);
 		fill(&to->partitions[i], parts[i], &f);
 		to->partitions[i].error_code = by_id && e == KAFKA_UNKNOWN_TOPIC_ID ? e : error;
 		if (sh && !(by_id && e))
-			hide_if_pending(q, sh, group, name, &to->partitions[i]);
+			hide_if_unstable(q, sh, g, name, &to->partitions[i]);
 	}
 	return true;
 }
@@ -280,9 +316,9 @@ static bool fetch_group(struct greq *q, struct str group, fetched_group *g, bool
 	for (int32_t i = 0; g->topics && i < n; i++) {
 		struct uuid none = { { 0 } };
 
-		if (!(by8 ? fetch_topic(q, sh, group, by8[i].name, by8[i].topic_id, by8[i].partition_indexes,
+		if (!(by8 ? fetch_topic(q, sh, g, by8[i].name, by8[i].topic_id, by8[i].partition_indexes,
 					by8[i].partition_indexes_n, e, &g->topics[i])
-			  : fetch_topic(q, sh, group, by1[i].name, none, by1[i].partition_indexes,
+			  : fetch_topic(q, sh, g, by1[i].name, none, by1[i].partition_indexes,
 					by1[i].partition_indexes_n, e, &g->topics[i])))
 			return false;
 	}

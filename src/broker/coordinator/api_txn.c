@@ -3,6 +3,7 @@
 
 #include "broker/coordinator/api_group.h"
 #include "wire/kafka_error.h"
+#include "wire/mirror_gen.h"
 
 /* Other transactions wait behind a request from another broker, so it is not kept as long as a client's. */
 #define BROKER_WAIT_US UINT64_C(100000)
@@ -224,7 +225,7 @@ static int16_t partition_error(const struct greq *q, const struct txn_partition 
 		return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
 	if (topic.internal && (q->version < 4 || !str_is(tp->topic, q->p->groups.ops->topic)))
 		return KAFKA_TOPIC_AUTHORIZATION_FAILED;
-	if (topic_is_restoring(topic.mirror))
+	if (topic_is_restoring(topic.mirror) || topic.is_closing)
 		return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;	/* which clients retry */
 	return mirror_is_read_only(topic.mirror) ? KAFKA_POLICY_VIOLATION : KAFKA_NONE;
 }
@@ -353,6 +354,9 @@ bool api_txn_begin(struct greq *q)
 		return true;
 	case KAFKA_END_TXN:
 		end_transaction(q);
+		return true;
+	case KAFKA_DESCRIBE_TOPIC_USERS:
+		api_describe_topic_users(q);
 		return true;
 	case KAFKA_WRITE_TXN_MARKERS:
 		write_markers(q);

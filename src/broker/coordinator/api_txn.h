@@ -13,6 +13,8 @@ bool api_txn_begin(struct greq *q);
 /* api_txn_admin.c */
 void api_describe_transactions(struct greq *q);
 void api_list_transactions(struct greq *q);
+/* api_topic_users.c */
+void api_describe_topic_users(struct greq *q);
 
 /* api_txn_offsets.c: TxnOffsetCommit, which runs on the group's shard after the transaction coordinator agreed. */
 void api_txn_commit_begin(struct greq *q);

@@ -119,6 +119,17 @@ static void resolve_topics(struct greq *q, struct offset_commit_op *op)
 		op->v[i].error = api_resolve_topic(q, &op->v[i].topic, &op->v[i].topic_id, op->v[i].partition);
 }
 
+/* BACKUP-17: the offset would take effect after the exchange, in the wrong topic. */
+static bool has_closing_topic(const struct greq *q, const struct offset_commit_op *op)
+{
+	struct image_topic t;
+
+	for (int32_t i = 0; i < op->n; i++)
+		if (op->v[i].error == KAFKA_NONE && image_topic_by_id(q->p->im, &op->v[i].topic_id, &t) && t.is_closing)
+			return true;
+	return false;
+}
+
 void api_txn_commit_run(struct greq *q, struct gshard *sh)
 {
 	struct txn_commit *c = q->op;
@@ -126,7 +137,10 @@ void api_txn_commit_run(struct greq *q, struct gshard *sh)
 	if (c->life == sh->life && (q->version >= 5 || c->markers == *api_txn_marker_count(sh, c->op.producer_id))) {
 		resolve_topics(q, &c->op);
 		sh->verifier_epoch = c->call.coordinator_epoch;
-		shard_commit(sh->s, &q->call.call, &c->op);
+		if (has_closing_topic(q, &c->op))
+			api_txn_commit_reply(q, KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+		else
+			shard_commit(sh->s, &q->call.call, &c->op);
 	} else if (c->verifications < VERIFICATIONS_MAX) {
 		verify(q, sh);
 	} else {

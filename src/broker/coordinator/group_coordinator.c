@@ -3,6 +3,8 @@
 #include "broker/coordinator/api_group.h"
 #include "group/release_format.h"
 
+#define RENAME_RETRY_US 100000
+
 static uint64_t now_us(const struct gproc *p)
 {
 	return p->env->clock->mono_us(p->env->clock);
@@ -15,7 +17,21 @@ struct gshard *groups_shard(struct gproc *p, struct str group, int16_t *ret_erro
 	struct gshard *sh = coordinator_shard(&p->groups, group);
 
 	*ret_error = coordinator_shard_error(sh);
+	/* A consumer would find no offset under its topic's name, and start from the end. */
+	if (sh->state == G_READY && sh->renames_us) {
+		*ret_error = GE_LOAD_IN_PROGRESS;
+		return NULL;
+	}
 	return sh->state == G_READY ? sh : NULL;
+}
+
+void groups_follow_renames(struct gproc *p)
+{
+	uint64_t stamp = image_limits(p->im).names_stamp;
+
+	for (int32_t i = 0; stamp != p->names_stamp && i < p->groups.partitions; i++)
+		p->groups.shards[i].renames_us = 1;
+	p->names_stamp = stamp;
 }
 
 void groups_run(struct gshard *sh, struct greq *q)
@@ -83,6 +99,7 @@ static void replay_marker(struct gshard *sh, int64_t producer_id, bool commit)
 static void loaded(struct gshard *sh)
 {
 	sh->topics_us = now_us(sh->p);
+	sh->renames_us = sh->p->names_stamp != 0;
 	shard_loaded(sh->s);
 }
 
@@ -112,6 +129,8 @@ static struct coordinator_record write_at(const struct gshard *sh, uint32_t idx)
 
 static void written(struct gshard *sh, int16_t error)
 {
+	if (error && sh->renames_us)
+		sh->renames_us = now_us(sh->p) + RENAME_RETRY_US;
 	shard_written(sh->s, error);
 }
 
@@ -129,6 +148,11 @@ static bool step(struct gshard *sh)
 
 	if (shard_next(sh->s) <= (int64_t)(now / 1000)) {
 		shard_tick(sh->s);
+	} else if (sh->renames_us > now) {
+		fail_queued(sh, GE_LOAD_IN_PROGRESS);
+		return false;
+	} else if (sh->renames_us) {
+		sh->renames_us = shard_follow_renames(sh->s);
 	} else if (sh->topics_us && now >= sh->topics_us) {
 		sh->topics_us = shard_topics_gone(sh->s, topic_exists, sh->p->im) ? now + GROUPS_TOPICS_US : 0;
 	} else if (q) {

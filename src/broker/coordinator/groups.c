@@ -247,6 +247,7 @@ static void look_at_image(struct gproc *p)
 	p->im = im;
 	p->im_gen = gen;
 	p->topics_version = 0;
+	groups_follow_renames(p);
 	coordinator_follow_image(&p->groups);
 	coordinator_follow_image(&p->txn.coordinator);
 	share_leader_follow_image(p);
@@ -254,6 +255,9 @@ static void look_at_image(struct gproc *p)
 	for (int32_t i = 0; i < p->groups.partitions; i++)
 		if (!p->groups.shards[i].topics_us)
 			p->groups.shards[i].topics_us = now_us(p) + GROUPS_TOPICS_US;
+	for (int32_t i = 0; i < p->groups.partitions; i++)
+		if (p->groups.shards[i].renames_us)
+			coordinator_pump(&p->groups.shards[i]);
 	release_finds(p, false);
 }
 

@@ -87,6 +87,7 @@ struct gproc {
 	struct shard_conf conf;
 	struct image *im;
 	uint64_t im_gen;
+	uint64_t names_stamp;		/* that of im */
 	uint64_t topics_version;	/* api_consumer.c: a hash of the topics of im; 0: not computed */
 	struct coordinator groups;	/* on __consumer_offsets */
 	struct txn_process txn;
@@ -155,6 +156,9 @@ bool groups_request_topics(struct gproc *p, uint32_t serial, struct create_topic
 bool groups_request_producer_id(struct gproc *p);
 
 /* ---- group_coordinator.c ------------------------------------------------------------------- */
+
+/* The cluster image has changed, and topics may have got other names. */
+void groups_follow_renames(struct gproc *p);
 
 #define GROUPS_TOPICS_US UINT64_C(3000000)	/* until a check for deleted topics, and between two */
 

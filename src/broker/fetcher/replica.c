@@ -163,7 +163,9 @@ static void set_aside(struct fetcher *f, struct replica *r, const char *msg, con
 
 	if (part_report_diverged(f->env->table, r->slot)) {
 		part_slot_key(f->env->table, r->slot, &key);
-		hold_problem(f->env, &(struct problem){ PROBLEM_REPLICA_DIVERGED, str_of(key.topic), r->partition, NULL,
+		struct str topic = image_topic_name(f->image, &key.topic_id, key.topic);
+
+		hold_problem(f->env, &(struct problem){ PROBLEM_REPLICA_DIVERGED, topic, r->partition, NULL,
 							DIVERGED_HOLD_MS });
 		replica_log(f, r, LOG_ERROR, msg, label, offset,
 			    "Read its *-damaged directory with `moldau log dump`.");

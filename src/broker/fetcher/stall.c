@@ -29,10 +29,12 @@ static void report_stall(struct fetcher *f, const struct replica *r, struct part
 	struct part_key key;
 
 	part_slot_key(f->env->table, r->slot, &key);
+	struct str topic = image_topic_name(f->image, &key.topic_id, key.topic);
+
 	text_i64(&t, stall.seconds);
 	text_add(&t, " s: ");
 	text_add(&t, part_stall_text(stall.reason));
-	hold_problem(f->env, &(struct problem){ PROBLEM_REPLICA_STALLED, str_of(key.topic), key.partition, detail,
+	hold_problem(f->env, &(struct problem){ PROBLEM_REPLICA_STALLED, topic, key.partition, detail,
 						(uint32_t)(f->stall_us / HOLDS_PER_STALL / 1000) + PROBLEM_HOLD_MS });
 }
 
@@ -41,8 +43,10 @@ static void end_stall(struct fetcher *f, const struct replica *r)
 	struct part_key key;
 
 	part_slot_key(f->env->table, r->slot, &key);
+	struct str topic = image_topic_name(f->image, &key.topic_id, key.topic);
+
 	part_set_stall(f->env->table, r->slot, (struct part_stall){ PART_NOT_STALLED, 0 });
-	withdraw_problem(f->env, PROBLEM_REPLICA_STALLED, str_of(key.topic), key.partition);
+	withdraw_problem(f->env, PROBLEM_REPLICA_STALLED, topic, key.partition);
 }
 
 void stall_note_progress(struct fetcher *f, struct replica *r)

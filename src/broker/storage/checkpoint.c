@@ -44,7 +44,7 @@ static bool replica_exists(void *ctx, const struct uuid *topic_id, int32_t parti
 	for (int32_t i = 0; i < part.replicas_n; i++)
 		if (part.replicas[i] == c->node_id)
 			return true;
-	return has_directory(c, topic.name, partition);
+	return has_directory(c, topic.directory, partition);
 }
 
 /* The same. */

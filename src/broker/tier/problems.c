@@ -69,11 +69,13 @@ void tier_report_untiered_replicas(struct tier *t)
 		if (part_view(table, slot, &key.topic_id, key.partition, &view) != OK ||
 		    view.local_log_start <= view.log_start)
 			continue;
+		struct str topic = image_topic_name(t->image, &key.topic_id, key.topic);
+
 		t->found_untiered = true;
 		if (found_before)
 			hold_problem(t->env, &(struct problem){
-				PROBLEM_TIER_NOT_ENABLED, str_of(key.topic), key.partition, NULL,
-				PROBLEM_HOLD_MS + (uint32_t)(pause_us / 1000) });
+						     PROBLEM_TIER_NOT_ENABLED, topic, key.partition, NULL,
+						     PROBLEM_HOLD_MS + (uint32_t)(pause_us / 1000) });
 	}
 }
 

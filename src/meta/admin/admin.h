@@ -53,6 +53,7 @@ struct control {
 	/* Not NULL: a mirror asks. For each topic of its CreateTopics, what makes it a mirror topic. */
 	const struct topic_mirror *new_mirrors;
 	const struct uuid *new_topic_id;	/* not NULL: a restore asks, for one topic that keeps its id */
+	struct str final_name;		/* not empty: a restore asks, for one topic that an exchange will call so */
 	int32_t new_leader_epoch;
 	bool topics_touched;		/* the guard on /topics is in the batch */
 	bool tiering_marked;		/* the batch creates META_TIERING_PATH */

@@ -4,9 +4,12 @@
 #include "base/array.h"
 #include "base/assert.h"
 #include "base/minmax.h"
+#include "meta/admin/exchange.h"
 #include "meta/admin/upgrade.h"
 #include "meta/deleted_topics.h"
+#include "meta/level.h"
 #include "meta/mirrors.h"
+#include "meta/restore_operations.h"
 #include "meta/tiers.h"
 #include "wire/kafka_error.h"
 #include "wire/mp.h"
@@ -145,15 +148,34 @@ void control_delete_backup(struct control *x, const struct delete_backup_request
 		if (!meta_backup_decode(topics.v[i], &wire_backup_topic, x->arena, &topic) ||
 		    !str_eq(topic.name, q->topic) || (live && uuid_eq(&live->id, &topic.id)))
 			continue;
+		if (meta_operation_reading(x->m, &topic)) {	/* BACKUP-18 */
+			x->ops_n = 0;
+			ret->error_code = KAFKA_POLICY_VIOLATION;
+			ret->error_message = STR("A restore needs that backup. Wait until it has ended, or cancel it; "
+						 "see `moldau backup restores`.");
+			return;
+		}
 		topic.is_discarded = true;
 		meta_put_backup(&value, &wire_backup_topic, &topic);
 		control_op(x, META_SET, copy_path(x, topics.v[i]), &value, topics.v[i]->version);
 	}
-	if (x->ops_n > 0)
+	if (x->ops_n > 0) {
+		control_check_topics(x);	/* a restore that is recorded meanwhile changes /topics */
 		return;
+	}
 	ret->error_code = live ? KAFKA_INVALID_REQUEST : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
 	ret->error_message = live ? STR("The topic exists. Delete it first, or set backup.enable=false for it.") :
 				    STR("The backup has no deleted topic of this name.");
+}
+
+static struct backup_topic_successors list_successors(struct control *x, const struct meta_part *p)
+{
+	struct backup_topic_successors list = { control_alloc(x, (size_t)p->isr.n, sizeof *list.brokers), 0 };
+
+	for (int32_t i = 0; i < p->isr.n; i++)
+		if (p->isr.v[i] != p->leader)
+			list.brokers[list.brokers_n++] = p->isr.v[i];
+	return list;
 }
 
 /* The node may be missing or behind, since only a round brings it up to date. */
@@ -184,6 +206,18 @@ static void describe_deleted_topic(struct control *x, const struct meta_topic *t
 		topic->leader_epochs[p] = t->parts[p].leader_epoch;
 		topic->leaders[p] = t->parts[p].leader;
 	}
+	if (meta_level(x->m) < META_LEVEL_EXCHANGES)
+		return;
+	topic->directory = str_of(t->directory ? t->directory : "");
+	topic->successors_n = t->parts_n;
+	topic->successors = control_alloc(x, (size_t)t->parts_n, sizeof *topic->successors);
+	for (int32_t p = 0; p < t->parts_n; p++)
+		topic->successors[p] = list_successors(x, &t->parts[p]);
+}
+
+bool control_name_awaits_backup(const struct meta *m, struct str name, int64_t now_ms)
+{
+	return meta_backup_keeps_name(m, name, now_ms) && meta_level(m) < META_LEVEL_EXCHANGES;
 }
 
 bool control_keeps_deleted_logs(const struct meta *m, const struct conf *conf)
@@ -205,6 +239,9 @@ void control_keep_logs_for_backup(struct control *x, const struct meta_topic *t)
 	if (!meta_backup_decode(node, &wire_backup_topic, x->arena, &topic))
 		topic = (struct backup_topic){ .partitions = 0 };
 	describe_deleted_topic(x, t, &topic);
+	/* The store will never get anything of these logs. */
+	if (topic.is_excluded && !topic.is_tiered)
+		return;
 	topic.deleted_ms = x->now_ms;
 	topic.keep_until_ms = x->now_ms + conf_int(x->conf, "backup.wait.max.ms");
 	meta_put_backup(&value, &wire_backup_topic, &topic);
@@ -434,7 +471,7 @@ static bool resume_topic(struct control *x, struct str name, const struct backup
 	download.accepts_loss = true;
 	buf_init(&record, META_BACKUP_VALUE_MAX);
 	must(wire_encode(&wire_backup_download, 0, &download, &record) == OK);
-	meta_put_mirror_topic(&value, &t->id, t->parts_n,
+	meta_put_mirror_topic(&value, &t->id, t->parts_n, t->directory,
 			      (struct topic_mirror){ MIRROR_TOPIC_RESTORING, { record.p, (int32_t)record.len } });
 	buf_release(&record);
 	control_touch_topics(x);
@@ -554,11 +591,15 @@ static void restore_topic(struct control *x, const struct restore_backup_request
 		      !meta_backup_node(x->m, BACKUP_TOPICS, &topic.id, -1);
 	bool undeletes = may_undelete(x, q, &topic, &download, &deleted);
 	struct create_topics_request_creatable_topic plan = plan_topic(x, q->name, &topic);
+	const struct meta_operation *node = meta_operation_by_id(x->m, &q->operation_id);
 
 	x->new_mirrors = &lock;
 	x->new_topic_id = adopts || undeletes ? &topic.id : NULL;
 	x->new_leader_epoch = meta_lift_epoch(max(q->leader_epoch, 0), x->now_ms) + EPOCH_MARGIN;
-	control_create_topics(x, &(struct create_topics_request){ .topics = &plan, .topics_n = 1 }, &created);
+	if (node && node->op.is_beside)
+		control_create_beside(x, node->op.name, plan, &created);
+	else
+		control_create_topics(x, &(struct create_topics_request){ .topics = &plan, .topics_n = 1 }, &created);
 	x->new_mirrors = NULL;
 	x->new_topic_id = NULL;
 	refuse(ret, created.topics[0].error_code, created.topics[0].error_message);
@@ -570,25 +611,30 @@ static void restore_topic(struct control *x, const struct restore_backup_request
 		undelete_topic(x, &deleted, topic.reusable_below);
 }
 
-/* The download may have used the pause up. */
-static void renew_pause(struct control *x, struct str name)
+struct str *control_renew_pause(struct control *x, const struct meta_topic *t, uint32_t *ret_pairs)
 {
+	struct str name = str_of(t->name);
 	const struct meta_conf *own = meta_conf(x->m, "topics", name);
 	char room[META_VALUE_MAX];
 	enum meta_source source;
 	int64_t retention_ms;
 
-	if (!meta_conf_get(x->m, "topics", name, PAUSE_SETTING) ||
+	if (!meta_conf_get(x->m, "topics", name, PAUSE_SETTING) || !meta_backup_has_points(x->m) ||
 	    !meta_topic_value(x->m, x->conf, x->node, name, 1, conf_topic_def(STR("retention.ms")), room, &source) ||
 	    !conf_parse_int(str_of(room), &retention_ms) || retention_ms < 0)
-		return;
+		return NULL;
 	struct str *kv = control_alloc(x, 2 * (size_t)own->kv_n, sizeof *kv);
 
 	for (size_t i = 0; i < 2 * (size_t)own->kv_n; i++)
 		kv[i] = i % 2 == 1 && str_is(kv[i - 1], PAUSE_SETTING) ? plan_pause(x, retention_ms) :
 									 str_of(own->kv[i]);
-	if (meta_backup_has_points(x->m))
-		control_put_conf(x, "topics", name, kv, own->kv_n);
+	*ret_pairs = own->kv_n;
+	return kv;
+}
+
+bool control_is_downloaded(struct control *x, const struct meta_topic *t)
+{
+	return describe_download(x, t).is_done;
 }
 
 static void release_topic(struct control *x, const struct restore_backup_request *q,
@@ -599,14 +645,18 @@ static void release_topic(struct control *x, const struct restore_backup_request
 
 	if (!t || !topic_is_restoring(t->mirror))
 		return;
-	if (!describe_download(x, t).is_done) {
+	if (!control_is_downloaded(x, t)) {
 		refuse(ret, KAFKA_LEADER_NOT_AVAILABLE, STR("The topic is not whole yet."));
 		return;
 	}
 	control_touch_topics(x);
-	meta_put_mirror_topic(&value, &t->id, t->parts_n, (struct topic_mirror){ 0 });
+	meta_put_mirror_topic(&value, &t->id, t->parts_n, t->directory, (struct topic_mirror){ 0 });
 	control_op(x, META_SET, control_path(x, "/topics", q->name, -1), &value, t->version);
-	renew_pause(x, q->name);
+	uint32_t pairs;
+	const struct str *kv = control_renew_pause(x, t, &pairs);
+
+	if (kv)
+		control_put_conf(x, "topics", q->name, kv, pairs);
 }
 
 struct str control_find_restore_obstacle(struct control *x)

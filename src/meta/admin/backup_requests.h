@@ -15,7 +15,13 @@ void control_restore_backup(struct control *x, const struct restore_backup_reque
 struct str control_find_restore_obstacle(struct control *x);
 /* BACKUP-11: whether the logs of a topic that is deleted now wait for its last point. */
 bool control_keeps_deleted_logs(const struct meta *m, const struct conf *conf);
+/* Below feature level 7, a new topic would take the directories of those logs, and so has to wait for them. */
+bool control_name_awaits_backup(const struct meta *m, struct str name, int64_t now_ms);
 /* If so, it says that in the batch that deletes the topic. */
 void control_keep_logs_for_backup(struct control *x, const struct meta_topic *t);
+/* These two are for a topic that is being restored. */
+bool control_is_downloaded(struct control *x, const struct meta_topic *t);
+/* Its settings with a new pause of its retention, which the download may have used up. NULL: it has no pause. */
+struct str *control_renew_pause(struct control *x, const struct meta_topic *t, uint32_t *ret_pairs);
 
 #endif

@@ -5,6 +5,7 @@
 #include "base/minmax.h"
 #include "base/mutant.h"
 #include "meta/admin/backup_requests.h"
+#include "meta/admin/exchange.h"
 #include "meta/admin/refuse.h"
 #include "meta/admin/upgrade.h"
 #include "meta/level.h"
@@ -13,6 +14,7 @@
 #define RUNNING_MAX 16
 #define ENDED_MAX 20
 #define OPTION_BYTES_MAX 80
+#define REPEAT_MS (12 * INT64_C(3600000))	/* after its end, the same request is a repetition */
 #define KEPT_SUFFIX "-before-restore"
 #define KEPT_STEM_MAX (META_NAME_MAX - 30)
 
@@ -107,10 +109,13 @@ static bool has_released_topic(struct control *x, const struct restore_operation
 	return op->stage > STAGE_RELEASING || (has_id(t, &op->new_id) && !topic_is_restoring(t->mirror));
 }
 
+/* Only an operation of release 0.6.0 does that. */
 static bool has_removed_topic(struct control *x, const struct restore_operation *op)
 {
 	const struct meta_topic *t = meta_topic(x->m, op->name);
 
+	if (op->is_beside)
+		return false;
 	/* BACKUP-13: it may be on its way back, with its id. */
 	return !uuid_is_zero(&op->former_id) && (!has_id(t, &op->former_id) || topic_is_restoring(t->mirror));
 }
@@ -126,30 +131,24 @@ static int16_t delete_topic(struct control *x, struct str name, struct str *ret_
 
 static int16_t discard_unfinished_topic(struct control *x, const struct restore_operation *op, struct str *ret_message)
 {
-	struct str name = op->stage >= STAGE_KEEPING ? op->kept_name : op->name;
+	struct str name = op->is_beside || op->stage >= STAGE_KEEPING ? op->kept_name : op->name;
 
 	if (!is_unfinished(x, meta_topic(x->m, name), op))
 		return KAFKA_NONE;
 	return delete_topic(x, name, ret_message);
 }
 
-/* BACKUP-16: the topic is kept by way of the backup, so that has to get all of it. Null: it will. */
-static struct str find_obstacle_to_removal(struct control *x, const struct meta_topic *t)
+/* Null: there is none. */
+static struct str find_obstacle_to_take_back(struct control *x, const struct meta_topic *t)
 {
+	/* A cancellation could not remove the unfinished topic. */
 	if (!conf_bool(x->conf, "delete.topic.enable"))
 		return STR("A topic cannot be taken back while delete.topic.enable is false.");
-	if (t->mirror.state != MIRROR_TOPIC_NONE)
-		return STR("The topic is being written by a mirror, or by a run of `moldau restore --config`.");
-	if (!control_keeps_deleted_logs(x->m, x->conf))
-		return STR("The present topic could not be kept. That needs backups on every broker, this release "
-			   "on all of them, and a backup.wait.max.ms above 0.");
+	if (mirror_is_read_only(t->mirror))
+		return STR("The topic is being written by a mirror, or by another restore.");
 	if (!meta_resolve_topic_conf(x->m, x->conf, x->node, t).backed_up)
-		return STR("The present topic could not be kept, because it has backup.enable=false.");
-	for (int32_t p = 0; p < t->parts_n; p++)
-		if (t->parts[p].leader < 0)
-			return control_num(x, "The present topic could not be kept, because its partition ", p,
-					   " has no leader.", 0, "");
-	return STR_NULL;
+		return STR("The topic has backup.enable=false, so its restore points may lack its records.");
+	return control_require_level(x, META_LEVEL_EXCHANGES, "Taking a topic back");
 }
 
 /* The one that was deleted last; zero: the backup has none of that name. */
@@ -169,8 +168,11 @@ static struct uuid find_deleted_topic(struct control *x, struct str name)
 static bool is_name_free(struct control *x, struct str name, const struct restore_operation *op)
 {
 	const struct meta_operation *holder = meta_operation_reserving(x->m, name);
+	const struct meta_topic *t = meta_topic(x->m, name);
 
-	return !meta_topic(x->m, name) && (!holder || str_eq(holder->op.name, op->name));
+	if (!holder)
+		return !t;
+	return str_eq(holder->op.name, op->name) && (!t || is_unfinished(x, t, &holder->op));
 }
 
 static int16_t choose_kept_name(struct control *x, struct str wanted, struct restore_operation *op,
@@ -190,8 +192,8 @@ static int16_t choose_kept_name(struct control *x, struct str wanted, struct res
 	return control_check_name(x, op->kept_name, ret_message);
 }
 
-static int16_t plan_removal(struct control *x, const struct start_restore_request *q, const struct meta_topic *present,
-			    struct restore_operation *op, struct str *ret_message)
+static int16_t plan_take_back(struct control *x, const struct start_restore_request *q,
+			      const struct meta_topic *present, struct restore_operation *op, struct str *ret_message)
 {
 	if (!str_eq(q->taken_back, q->name) || !str_eq(q->topic, q->name))
 		return refuse(ret_message, KAFKA_TOPIC_ALREADY_EXISTS,
@@ -203,11 +205,12 @@ static int16_t plan_removal(struct control *x, const struct start_restore_reques
 			return refuse(ret_message, KAFKA_TOPIC_ALREADY_EXISTS,
 				      STR("The topic exists. Give the time to take it back to, or another name."));
 	}
-	struct str obstacle = find_obstacle_to_removal(x, present);
+	struct str obstacle = find_obstacle_to_take_back(x, present);
 
 	if (obstacle.len >= 0)
 		return refuse(ret_message, KAFKA_POLICY_VIOLATION, obstacle);
 	op->former_id = present->id;
+	op->is_beside = true;
 	return choose_kept_name(x, q->kept_name, op, ret_message);
 }
 
@@ -282,6 +285,18 @@ static bool is_same_request(const struct restore_operation *op, const struct sta
 	return str_eq(op->time_option, q->time_option) || mutant(RESTORE_JOINS_OTHER);
 }
 
+/* Of an operation that has ended. With "--at 1h", a second one would bring back what the first has taken away. */
+static bool is_late_repetition(struct control *x, const struct restore_operation *op,
+			       const struct start_restore_request *q)
+{
+	if (op->stage != STAGE_DONE || q->replaces_running || x->now_ms > op->ended_ms + REPEAT_MS)
+		return false;
+	/* The same point may be wanted again, after more bad records. Only the command looks whether there are any. */
+	if (op->at_ms == q->at_ms && op->until_ms == q->until_ms && !q->reviews_repetition)
+		return false;
+	return op->is_beside && has_id(meta_topic(x->m, op->name), &op->new_id) && is_same_request(op, q);
+}
+
 /* True: it has changed, so the operation starts over from its stage, and at once. */
 static bool resume_operation(struct restore_operation *op, const struct start_restore_request *q)
 {
@@ -345,7 +360,6 @@ static int16_t plan_operation(struct control *x, const struct start_restore_requ
 		.point_sequence = q->point_sequence,
 		.point_random = q->point_random,
 		.kept_name = STR(""),
-		.round = meta_backup_round(x->m)->number,
 		.began_ms = x->now_ms,
 		.runner = -1,
 	};
@@ -357,7 +371,7 @@ static int16_t plan_operation(struct control *x, const struct start_restore_requ
 
 	if (code != KAFKA_NONE || !present || (running && is_unfinished(x, present, running)))
 		return code;
-	return plan_removal(x, q, present, op, ret_message);
+	return plan_take_back(x, q, present, op, ret_message);
 }
 
 void control_start_restore(struct control *x, const struct uuid *backup_id, const struct start_restore_request *q,
@@ -377,6 +391,7 @@ void control_start_restore(struct control *x, const struct uuid *backup_id, cons
 	if (ret->error_code != KAFKA_NONE)
 		return;
 	ret->is_resumed = namesake || (running && is_same_request(running, q));
+	ret->is_resumed |= node && is_late_repetition(x, &node->op, q);
 	if (node && ret->is_resumed) {
 		op = node->op;
 		changes = resume_operation(&op, q);
@@ -437,6 +452,7 @@ void control_cancel_restore(struct control *x, const struct cancel_restore_reque
 		if (op.name.len <= 0 || !has_released_topic(x, &op))
 			op.report = (struct bytes){ NULL, 0 };
 		op.stage = STAGE_CANCELLED;
+		op.is_closing = false;
 		op.ended_ms = x->now_ms;
 		op.progress = op.error = op.hint = STR("");
 	}
@@ -466,27 +482,45 @@ void control_describe_restores(struct control *x, const struct describe_restores
 
 /* ---- steps ---- */
 
-bool control_step_needs_round(const struct meta *m, const struct restore_backup_request *q)
+/* An operation of release 0.6.0 goes on if it has deleted its topic. Otherwise it has changed nothing, and ends. */
+static int16_t confirm_removal(struct control *x, const struct restore_operation *op, struct str *ret_message)
 {
-	const struct meta_operation *node = meta_operation_by_id(m, &q->operation_id);
-
-	return q->step == RESTORE_REMOVE && node && meta_backup_round(m)->number <= node->op.round;
+	if (has_removed_topic(x, op))
+		return KAFKA_NONE;
+	return refuse(ret_message, KAFKA_RESOURCE_NOT_FOUND,
+		      STR("An earlier release began this restore, and has changed nothing. Ask for it again."));
 }
 
-static int16_t remove_former_topic(struct control *x, const struct restore_operation *op, struct str *ret_message)
+/* The operation ends in the same batch, so a cancellation comes either before the exchange or too late. */
+static int16_t exchange_topics(struct control *x, struct restore_operation op, struct str *ret_message)
 {
-	const struct meta_topic *t = meta_topic(x->m, op->name);
+	const struct meta_topic *present = meta_topic(x->m, op.name), *restored = meta_topic(x->m, op.kept_name);
 
-	if (!has_id(t, &op->former_id))
-		return KAFKA_NONE;
-	struct str obstacle = find_obstacle_to_removal(x, t);
+	if (!op.is_beside || !is_unfinished(x, restored, &op))
+		return refuse(ret_message, KAFKA_POLICY_VIOLATION, STR("The restore has no topic to exchange."));
+	if (has_id(present, &op.former_id)) {
+		struct str obstacle = control_find_exchange_obstacle(x, restored);
 
-	if (obstacle.len >= 0)
-		return refuse(ret_message, KAFKA_POLICY_VIOLATION, obstacle);
-	/* BACKUP-16: it shows that the backup works, and has all that was written before the request. */
-	if (meta_backup_round(x->m)->finished_number <= op->round)
-		return refuse(ret_message, KAFKA_LEADER_NOT_AVAILABLE, STR("The backup has not made a new point yet."));
-	return delete_topic(x, op->name, ret_message);
+		if (!op.is_closing)
+			obstacle = STR("The present topic is still open to transactions.");
+		if (obstacle.len >= 0)
+			return refuse(ret_message, KAFKA_PREFERRED_LEADER_NOT_AVAILABLE, obstacle);
+		control_exchange_topics(x, present, restored);
+		op.stage = STAGE_DONE;
+	} else {
+		int16_t code = discard_unfinished_topic(x, &op, ret_message);
+
+		if (code != KAFKA_NONE)
+			return code;
+		op.stage = STAGE_FAILED;
+		op.error = STR("the topic was deleted while it was being taken back");
+		op.hint = STR("The same command now restores the deleted topic.");
+	}
+	op.is_closing = false;
+	op.progress = STR("");
+	op.ended_ms = x->now_ms;
+	put_operation(x, &op);
+	return KAFKA_NONE;
 }
 
 /* node may be NULL. */
@@ -530,8 +564,12 @@ void control_take_restore_step(struct control *x, const struct restore_backup_re
 					 STR("The cluster is carrying a restore out; see `moldau backup restores`."));
 	if (ret->error_code != KAFKA_NONE)
 		return;
+	if (node && q->step == RESTORE_EXCHANGE) {
+		ret->error_code = exchange_topics(x, node->op, &ret->error_message);
+		return;
+	}
 	if (node && q->step == RESTORE_REMOVE)
-		ret->error_code = remove_former_topic(x, &node->op, &ret->error_message);
+		ret->error_code = confirm_removal(x, &node->op, &ret->error_message);
 	else
 		control_restore_backup(x, q, ret);
 	if (node && ret->error_code == KAFKA_NONE)

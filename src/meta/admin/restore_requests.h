@@ -15,7 +15,5 @@ void control_describe_restores(struct control *x, const struct describe_restores
 /* RestoreBackup, with the rules for the steps of an operation and for those that would disturb one. */
 void control_take_restore_step(struct control *x, const struct restore_backup_request *q,
 			       struct restore_backup_response *ret);
-/* Whether this step waits for a round of the backup that has not begun. */
-bool control_step_needs_round(const struct meta *m, const struct restore_backup_request *q);
 
 #endif

@@ -65,10 +65,13 @@ static void put_delete(struct control *x, const struct meta_topic *t)
 {
 	struct str name = str_of(t->name);
 	const struct meta_conf *c = meta_conf(x->m, "topics", name);
+	/* BACKUP-11: the backup's node names the leaders and in-sync followers, which must be the last ones. */
+	bool keeps_logs = control_keeps_deleted_logs(x->m, x->conf);
 
 	control_touch_topics(x);
 	for (int32_t i = 0; i < t->parts_n; i++)
-		control_op(x, META_DELETE, control_path(x, "/topics", name, i), NULL, -1);
+		control_op(x, META_DELETE, control_path(x, "/topics", name, i), NULL,
+			   keeps_logs ? t->parts[i].version : -1);
 	control_op(x, META_DELETE, control_path(x, "/topics", name, -1), NULL, t->version);
 	if (c)
 		control_op(x, META_DELETE, control_path(x, "/config/topics", name, -1), NULL, c->version);

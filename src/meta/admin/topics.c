@@ -1,7 +1,9 @@
 /* topics.c - create topics and add partitions (ReplicationControlManager; traps 24-26, 104). */
 #include "base/assert.h"
 #include "meta/admin/admin.h"
+#include "meta/admin/backup_requests.h"
 #include "meta/admin/refuse.h"
+#include "meta/directories.h"
 #include "meta/mirrors.h"
 #include "meta/level.h"
 #include "meta/backups.h"
@@ -394,12 +396,23 @@ static void put_new_part(struct control *x, struct str topic, int32_t p, struct 
 	control_op(x, META_CREATE, control_path(x, "/topics", topic, p), &b, -1);
 }
 
+/* NULL: the topic's name. */
+static const char *choose_directory(struct control *x, struct str name, const struct uuid *id)
+{
+	if (x->final_name.len > 0)
+		name = x->final_name;
+	else if (!meta_topic_by_directory(x->m, name) && !meta_backup_keeps_directory(x->m, name, x->now_ms))
+		return NULL;
+	return meta_make_directory(name, id, control_alloc(x, META_NAME_MAX + 1, 1)).p;
+}
+
 static void put_new_topic(struct control *x, struct str name, const struct plan *p, const struct uuid *id, int32_t idx)
 {
 	struct buf b;
 
 	control_touch_topics(x);
-	meta_put_mirror_topic(&b, id, p->parts, x->new_mirrors ? x->new_mirrors[idx] : (struct topic_mirror){ 0 });
+	meta_put_mirror_topic(&b, id, p->parts, choose_directory(x, name, id),
+			      x->new_mirrors ? x->new_mirrors[idx] : (struct topic_mirror){ 0 });
 	control_op(x, META_CREATE, control_path(x, "/topics", name, -1), &b, -1);
 	struct meta_part part = part_template(x, STR(""), p);
 
@@ -454,12 +467,11 @@ static int16_t create_one(struct control *x, const struct create_topics_request 
 	int16_t rc = control_full(x) ? refuse(msg, KAFKA_INVALID_REQUEST, CONTROL_TOO_MUCH) :
 		     check_new(x, q, idx, before, rival, msg);
 
-	/* BACKUP-11: its replicas would take the directories of the logs that wait. */
-	if (rc == KAFKA_NONE && !q->validate_only && meta_backup_keeps_name(x->m, t->name, x->now_ms))
+	if (rc == KAFKA_NONE && !q->validate_only && control_name_awaits_backup(x->m, t->name, x->now_ms))
 		rc = refuse(msg, KAFKA_REQUEST_TIMED_OUT,
 			    STR("The last records of a deleted topic of this name are not in the backup yet. "
-				"Try again, or give that topic's backup up with `moldau backup delete --topic NAME`."));
-	/* BACKUP-15: a producer that is still running would create it while the restore makes room. */
+				"Try again. After `moldau upgrade finalize`, no name waits for the backup."));
+	/* BACKUP-15: a client would otherwise take the name, as a producer does that is still running. */
 	if (rc == KAFKA_NONE && !is_restore(x) && meta_operation_reserving(x->m, t->name))
 		rc = refuse(msg, KAFKA_REQUEST_TIMED_OUT,
 			    STR("A restore is about to create this topic; see `moldau backup restores`."));
@@ -605,7 +617,7 @@ static int16_t grow_one(struct control *x, const struct create_partitions_reques
 	struct buf b;
 
 	control_touch_topics(x);
-	meta_put_mirror_topic(&b, &t->id, a->count, t->mirror);
+	meta_put_mirror_topic(&b, &t->id, a->count, t->directory, t->mirror);
 	control_op(x, META_SET, control_path(x, "/topics", a->name, -1), &b, t->version);
 	struct meta_part part = part_template(x, a->name, &(struct plan){ .rf = rf });
 

@@ -5,6 +5,7 @@
  *   points.c    compares each restore point with the history
  *   restore.c   the operator who runs the restore, and reads the new cluster
  *   requests.c  the same operator, when the cluster carries restores out: he repeats, changes and cancels them
+ *   take_back.c takes a topic of the new cluster back while it is in use; users.c has its clients
  */
 #ifndef CSIM_BACKUPS_H
 #define CSIM_BACKUPS_H
@@ -70,6 +71,8 @@ void backups_lose_all_and_restore(void);
 bool backups_keep_away(const struct client *c);
 /* These run the simulator. The first goes to the group's coordinator, or with NULL to any broker. */
 void backups_call(const char *group, int16_t key, const void *request, void *response);
+/* One attempt, at any broker if that is 0. False: no response has come. */
+bool backups_try_call(int32_t broker, int16_t key, const void *request, void *response);
 void backups_run_for(uint64_t us);
 /* For the violation if the operator's time runs out. */
 void backups_await(const char *what, struct str detail);
@@ -83,5 +86,9 @@ void backups_check_group(const struct backups_plan *plan);
 const struct backups_plan *backups_request_cluster(const struct backups_plan plans[2], bool is_clone, bool is_forced);
 /* On the new cluster, which has what `present` has. */
 void backups_request_topic(const struct backups_plan plans[2], const struct backups_plan *present);
+
+/* ---- take_back.c ---- */
+
+void backups_take_back_in_use(void);
 
 #endif

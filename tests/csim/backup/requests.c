@@ -183,15 +183,12 @@ static void check_done(const struct topic *t, const struct uuid *first_id, const
 	const struct restore_operation *op = &operator.op;
 	bool had_first = uuid_eq(&op->former_id, first_id);
 	bool has_offsets = t == world.topics && str_eq(op->name, op->topic);
-	const struct backups_plan *result = op->is_undo ? present : operator.asked;
 	char kept[NAME_BYTES];
 
 	count(requested_topics);
-	if (op->is_undo && !had_first)
-		return;
-	backups_check_topic(t, operator.name, result);
+	backups_check_topic(t, operator.name, operator.asked);
 	if (has_offsets)
-		backups_check_group(result);
+		backups_check_group(operator.asked);
 	if (op->kept_name.len == 0 || !had_first)
 		return;
 	count(kept_topics);
@@ -234,7 +231,7 @@ void backups_request_topic(const struct backups_plan plans[2], const struct back
 	await_end();
 	if (operator.op.stage == STAGE_DONE)
 		check_done(t, &first_id, present);
-	else if (operator.op.stage == STAGE_CANCELLED && !operator.op.is_undo)
+	else if (operator.op.stage == STAGE_CANCELLED)
 		check_cancelled(t);
 	else if (operator.op.stage == STAGE_FAILED &&(operator.op.has_changed || !objects_have_losses()))
 		violation("RESTORE-REQUEST", "the restore of %s fails: %.*s", operator.name, operator.op.error.len,

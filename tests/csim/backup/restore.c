@@ -150,8 +150,7 @@ static void connect_client(void *arg)
 	client_connect(&op.client, op.broker);
 }
 
-/* broker 0: any. */
-static bool try_call(int32_t broker, int16_t key, const void *request, void *response)
+bool backups_try_call(int32_t broker, int16_t key, const void *request, void *response)
 {
 	op.broker = broker > 0 ? broker : (int32_t)random_between(1, world.n_brokers);
 	op.key = key;
@@ -187,10 +186,10 @@ void backups_call(const char *group, int16_t key, const void *request, void *res
 {
 	struct find_coordinator_response found = { .node_id = 0 };
 
-	while ((group && (!try_call(0, KAFKA_FIND_COORDINATOR,
-				    &(struct find_coordinator_request){ .key = str_of(group) }, &found) ||
+	while ((group && (!backups_try_call(0, KAFKA_FIND_COORDINATOR,
+					    &(struct find_coordinator_request){ .key = str_of(group) }, &found) ||
 			  found.error_code != KAFKA_NONE)) ||
-	       !try_call(found.node_id, key, request, response))
+	       !backups_try_call(found.node_id, key, request, response))
 		backups_run_for(50 * MS);
 }
 
@@ -415,8 +414,9 @@ static const struct fetch_response_partition_data *fetch(const struct partition 
 	request.isolation_level = 1;
 	request.topics = &topic;
 	request.topics_n = 1;
-	return try_call(t->parts[p->index].leader, KAFKA_FETCH, &request, &response) && response.responses_n == 1 ?
-	       response.responses[0].partitions : NULL;
+	if (!backups_try_call(t->parts[p->index].leader, KAFKA_FETCH, &request, &response))
+		return NULL;
+	return response.responses_n == 1 ? response.responses[0].partitions : NULL;
 }
 
 /* The history is cut back to the backup's end for that. */
@@ -565,7 +565,7 @@ static void check_producer_ids(int64_t old_next)
 	request.transactional_id = STR_NULL;
 	(void)backup_fail(&op.restore.source, NULL, "a broker hands out no producer id");
 	for (int32_t broker = 1; broker <= (int32_t)world.n_brokers && !op.restore.is_clone; broker++) {
-		while (!try_call(broker, KAFKA_INIT_PRODUCER_ID, &request, &response) ||
+		while (!backups_try_call(broker, KAFKA_INIT_PRODUCER_ID, &request, &response) ||
 		       response.error_code != KAFKA_NONE)
 			backups_run_for(50 * MS);
 		if (response.producer_id < old_next)
@@ -689,4 +689,8 @@ void backups_lose_all_and_restore(void)
 	/* Otherwise the new cluster expires the points within seconds. */
 	if (careless.kind == CARELESS_NONE && (r->is_clone || backups.retention_ms == BACKUPS_WEEK_MS))
 		backups_request_topic(plans, &op.plan);
+	op.deadline_us = world.sim.now_us + PATIENCE_US;
+	op.client.commits_with_epoch = true;
+	if (careless.kind == CARELESS_NONE)
+		backups_take_back_in_use();
 }

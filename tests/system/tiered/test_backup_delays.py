@@ -83,7 +83,6 @@ def test_a_topic_that_is_deleted_while_the_store_is_away_loses_nothing(tiered):
         cluster.moldau("topics", "delete", "old", "new")
         assert sorted(awaiting_topics(cluster)) == ["new", "old"] and has_directory(cluster, "old")
         assert "old" not in cluster.moldau("topics", "list").stdout
-        assert "not in the backup yet" in cluster.moldau("topics", "create", "old", check=False).stderr
     for topic in "old", "new":
         cluster.moldau("restore", *store_of(cluster), "--topic", topic)
         assert read(cluster, topic) == [(0, b"a"), (1, b"b")] and committed(cluster, topic) == 1
@@ -105,10 +104,44 @@ def test_a_deleted_topic_loses_nothing_when_its_leader_restarts(tiered):
         cluster.brokers[2].stop()
         cluster.brokers[1].wait_serving()
     wait_for("a point without the second leader", lambda: len(points(cluster)) > known, 60)
-    assert awaiting_topics(cluster) == ["t"]
     cluster.brokers[2].start()
     assert "records_older" not in differences(as_json(cluster, "topics", "restore", "t"))
     assert read(cluster, "t", 0) == read(cluster, "t", 1) == [(0, b"a"), (1, b"b")]
+
+
+def test_a_name_is_free_at_once_while_the_store_is_away(tiered):
+    cluster = tiered(settings=HOURLY)
+    cluster.create_topic("scratch", configs={"backup.enable": "false"})
+    cluster.create_topic("t")
+    wait_for("the first point", lambda: points(cluster))
+    with cluster.store_away():
+        for topic in "scratch", "t":
+            produce(cluster, topic, [b"first"])
+            cluster.moldau("topics", "delete", topic)
+            cluster.create_topic(topic)
+            produce(cluster, topic, [b"second"])
+        assert awaiting_topics(cluster) == ["t"]
+        cluster.brokers[1].stop()
+        cluster.brokers[1].start()
+        assert read(cluster, "t") == read(cluster, "scratch") == [(0, b"second")]
+    cluster.moldau("topics", "restore", "t", "--yes", "--keep-as", "second")
+    assert (read(cluster, "t"), read(cluster, "second")) == ([(0, b"first")], [(0, b"second")])
+
+
+def test_a_deleted_topic_loses_nothing_with_its_leader(tiered):
+    cluster = tiered(brokers=3, settings=HOURLY | {"offsets.topic.replication.factor": 3})
+    cluster.create_topic("t", 3, replicas=3)
+    wait_for("the first point", lambda: points(cluster))
+    with cluster.store_away():
+        for partition in range(3):
+            produce(cluster, "t", [b"a", b"b"], partition=partition)
+        cluster.moldau("topics", "delete", "t")
+        cluster.brokers[3].kill()
+        cluster.brokers[3].wipe()
+    wait_for("its last point", lambda: awaiting_topics(cluster) == [], 120)
+    cluster.brokers[3].start()
+    assert "records_older" not in differences(as_json(cluster, "topics", "restore", "t"))
+    assert [read(cluster, "t", partition) for partition in range(3)] == [[(0, b"a"), (1, b"b")]] * 3
 
 
 def test_the_logs_of_a_deleted_topic_go_with_its_last_point_or_its_backup(tiered):

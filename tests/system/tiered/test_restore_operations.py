@@ -67,7 +67,7 @@ def test_a_topic_is_taken_back_and_the_present_one_is_kept(tiered):
     assert cluster.moldau("topics", "restore", "orders", "--watch").returncode == 0
 
     cluster.moldau("configs", "set", "--topic", "orders", "backup.enable=false")
-    assert "could not be kept" in outcome(cluster, "topics", "restore", "orders", "--at", right, "--yes")[1]
+    assert "backup.enable=false" in outcome(cluster, "topics", "restore", "orders", "--at", now(), "--yes")[1]
 
 
 def test_a_restore_is_resumed_replaced_and_cancelled(tiered):
@@ -89,9 +89,8 @@ def test_a_restore_is_resumed_replaced_and_cancelled(tiered):
         cluster.moldau(*back, "--at", right, "--replace", "--no-wait")
         assert watcher.wait(60) == 1, "it must not take the other request's success for its own"
     wait_downloading(cluster, "orders")
-    assert as_json(cluster, "topics", "restore", "orders", "--cancel", "--no-wait")["operation"]["is_undo"]
-    put_back(hidden)
-    wait_for("the undoing", lambda: restores(cluster)["orders"]["state"] == "done", 90)
+    assert read(cluster, "orders") == ALL, "it serves until the exchange"
+    assert as_json(cluster, "topics", "restore", "orders", "--cancel", "--no-wait")["operation"]["state"] == "cancelled"
     assert (read(cluster, "orders"), committed(cluster, "orders"), topics(cluster)) == (ALL, 3, {"orders"})
 
 
@@ -109,7 +108,7 @@ def test_a_restore_outlives_its_runner_and_keeps_clients_from_its_name(tiered):
         return "downloading" in (restores(cluster)["orders"]["progress"] or "")
 
     wait_for("the download", is_downloading, 60)
-    assert topics(cluster) == {"orders"}
+    assert read(cluster, "orders") == ALL
     for broker in cluster.brokers.values():
         broker.kill_role("tier")
     for broker in cluster.brokers.values():
@@ -187,7 +186,7 @@ def test_the_commands_of_the_manual(tiered, tmp_path):
     old.moldau("topics", "delete", "orders")
     run_examples(old, examples("restoring-a-topic.md", label), right, tmp_path)
     assert read(old, "orders") == read(old, "orders-then") == GOOD and read(old, "orders-bad") == ALL
-    again = outcome(old, "topics", "restore", "orders", "--at", right, "--keep-as", "orders-bad", "--yes")[1]
+    again = outcome(old, "topics", "restore", "orders", "--at", now(), "--keep-as", "orders-bad", "--yes")[1]
     assert "cannot be kept as orders-bad, because that name is taken" in again
     of_copy, of_all = (as_json(old, "backup", "points", *only)["points"] for only in (["--topic", "orders-then"], []))
     assert len(of_copy) < len(of_all)

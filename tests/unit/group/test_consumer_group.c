@@ -142,7 +142,7 @@ static bool topic_at(int idx, struct group_topic *ret)
 {
 	if (idx < 0 || idx >= TOPICS)
 		return false;
-	*ret = (struct group_topic){ str_of(topic_names[idx]), { { idx + 1 } }, t.partitions[idx] };
+	*ret = (struct group_topic){ str_of(topic_names[idx]), { { idx + 1 } }, t.partitions[idx], false };
 	return true;
 }
 
@@ -567,7 +567,8 @@ Test(consumer_group, the_next_coordinator_counts_the_retention_from_the_last_lea
 	*m = (struct member){ .id = "m", .topics = 1 };
 	heartbeat(m, false);
 	shard_commit(t.s, new_call(KAFKA_OFFSET_COMMIT, 9),
-		     &(struct offset_commit_op){ GROUP, STR("m"), STR_NULL, m->epoch, -1, &offset, 1, false, -1, -1 });
+		     &(struct offset_commit_op){ GROUP, STR("m"), STR_NULL, m->epoch, -1, &offset, 1, false, false,
+						 -1, -1 });
 	append_writes();
 	cr_assert_eq(offset_after(200000), 7);
 	heartbeat(m, true);

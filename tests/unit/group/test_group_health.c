@@ -318,7 +318,7 @@ static struct {
 static bool find_topic(struct group_port *port, struct str name, struct group_topic *ret)
 {
 	(void)port;
-	*ret = (struct group_topic){ STR("t"), t.topic, t.partitions };
+	*ret = (struct group_topic){ STR("t"), t.topic, t.partitions, false };
 	return str_is(name, "t");
 }
 

@@ -130,7 +130,7 @@ static void set_up(void)
 	x.port = (struct group_port){ .reply = on_reply, .fail = on_fail, .topic_id = topic_id,
 				      .topic_by_name = topic_by_name, .topic_by_id = topic_by_id,
 				      .topics_version = topics_version, .share_timeouts = timeouts };
-	x.topic = (struct group_topic){ TOPIC, { { 7 } }, 3 };
+	x.topic = (struct group_topic){ TOPIC, { { 7 } }, 3, false };
 	arena_init(&x.arena, 4096, SIZE_MAX);
 	x.call = (struct group_call){ .version = 9, .client_id = STR("c"), .client_host = STR("/h"),
 				      .arena = &x.arena };

@@ -71,7 +71,7 @@ static bool topic_by_name(struct group_port *port, struct str name, struct group
 {
 	(void)port;
 	for (int i = 0; i < TOPICS; i++) {
-		*ret = (struct group_topic){ name, { { i + 1 } }, t.partitions[i] };
+		*ret = (struct group_topic){ name, { { i + 1 } }, t.partitions[i], false };
 		if (str_is(name, topic_names[i]))
 			return t.partitions[i] > 0;
 	}
@@ -393,7 +393,8 @@ static bool is_in_state(const char *state)
 static int16_t commit(const char *member, int32_t epoch, int32_t partition, bool transactional)
 {
 	struct offset_commit offset = { .topic = STR("right"), .partition = partition, .offset = 7 };
-	struct offset_commit_op op = { GROUP, str_of(member), STR_NULL, epoch, -1, &offset, 1, transactional, 5, 0 };
+	struct offset_commit_op op = { GROUP, str_of(member), STR_NULL, epoch, -1, &offset, 1, false,
+				       transactional, 5, 0 };
 
 	shard_commit(t.s, new_call(9), &op);
 	append_writes();

@@ -7,6 +7,7 @@
 #include "base/minmax.h"
 #include "base/mutant.h"
 #include "base/vector.h"
+#include "broker/backup_waits.h"
 #include "broker/part_conf.h"
 #include "broker/tier/backup/backup.h"
 #include "part/role.h"
@@ -15,6 +16,8 @@
 #define POLL_US 5000
 #define RETRY_US 200000
 #define REPORT_US 1000000
+#define PRODUCER_ID_AT 43		/* in a batch */
+#define RETIRED_PRODUCER (INT64_C(1) << 62)	/* no producer is given an id with this bit */
 
 struct download {
 	struct tier_job job;
@@ -23,7 +26,7 @@ struct download {
 	int64_t offset;			/* the next one to read; the log may end below it */
 	int64_t awaited;		/* the high watermark before the next read */
 	int64_t lost;			/* offsets that this job has passed over */
-	bool accepts_loss;
+	bool accepts_loss, takes_back;
 	uint32_t failures;		/* in a row */
 	uint64_t reported_us;
 	int n;
@@ -66,10 +69,20 @@ static int append_queue(struct download *d)
 	return err;
 }
 
-/* The backup may still have the values of its tombstones, so readers need another delete.retention.ms. */
-static void clear_delete_horizon(uint8_t *copy, const uint8_t *batch, const struct batch_head *head)
+/* Changes *head and its copy where the restored batch has to differ from the stored one. */
+static void adapt_head(const struct download *d, uint8_t *copy, const uint8_t *batch, struct batch_head *head)
 {
+	bool retires_producer = d->takes_back && head->producer_id >= 0 && !mutant(TAKE_BACK_KEEPS_PRODUCERS);
+
+	if (!retires_producer && !(head->attributes & BATCH_DELETE_HORIZON))
+		return;
+	/* The backup may still have the values of its tombstones, so readers need another delete.retention.ms. */
 	be16_put(copy + BATCH_ATTRIBUTES_AT, (uint16_t)(head->attributes & ~BATCH_DELETE_HORIZON));
+	/* A producer that still runs is far ahead of its last restored batch, and would die of that gap. */
+	if (retires_producer) {
+		head->producer_id |= RETIRED_PRODUCER;
+		be64_put(copy + PRODUCER_ID_AT, (uint64_t)head->producer_id);
+	}
 	uint32_t crc = crc32c(0, copy + BATCH_CRC_FROM, BATCH_HEAD - BATCH_CRC_FROM);
 
 	be32_put(copy + BATCH_CRC_FROM - sizeof crc, crc32c(crc, batch + BATCH_HEAD, head->bytes - BATCH_HEAD));
@@ -82,8 +95,7 @@ static int queue_batch(struct download *d, const uint8_t *batch)
 	if (batch_parse(batch, BATCH_HEAD, &head) != OK)
 		return E_BAD;
 	memmove(d->heads[d->n], batch, BATCH_HEAD);
-	if (head.attributes & BATCH_DELETE_HORIZON)
-		clear_delete_horizon(d->heads[d->n], batch, &head);
+	adapt_head(d, d->heads[d->n], batch, &head);
 	d->batches[d->n] = (struct part_batch){
 		.head = d->heads[d->n], .rest = batch + BATCH_HEAD, .rest_len = head.bytes - BATCH_HEAD,
 		.records = (uint32_t)head.last_offset_delta + 1, .max_timestamp = head.max_timestamp,
@@ -280,6 +292,10 @@ static void read_next_run(struct tier_job *job)
 		finish(job);
 	} else if (job->view.high_watermark < d->awaited) {
 		tier_job_sleep(job, POLL_US, read_next_run);
+	} else if (d->takes_back && !backup_has_room_to_wait(job->t->env)) {
+		/* The rest of the volume is for the topics that are in use. */
+		report_progress(d, false, "the leader's disk is nearly full");
+		tier_job_fail(job, E_NOSPC, "the volume has too little room", NULL);
 	} else {
 		if (d->failures == 0 && tier_now_us(job->t) >= d->reported_us + REPORT_US)
 			report_progress(d, false, "");
@@ -343,6 +359,7 @@ static bool read_plan(struct download *d)
 		d->offset = d->start = plan.starts[job->partition];
 		d->end = plan.ends[job->partition];
 		d->accepts_loss = plan.accepts_loss;
+		d->takes_back = plan.takes_back;
 		d->cursor.backup_id = plan.source_id;
 		d->cursor.topic_id = plan.topic_id;
 		choose_index(d, &plan);

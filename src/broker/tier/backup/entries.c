@@ -138,17 +138,48 @@ static void add_records(struct round *r, const struct meta_topic *topic)
 	}
 }
 
-/* The wait has a limit, since nobody can create or restore the topic meanwhile. */
+static bool takes_part(const struct round *r, int32_t broker_id)
+{
+	for (uint32_t i = 0; i < r->brokers_n; i++)
+		if (r->brokers[i].id == broker_id)
+			return true;
+	return false;
+}
+
+/* For a partition of a deleted topic that nobody has reported: an in-sync follower stores its log in the next round. */
+static bool elect_successor(const struct round *r, struct round_deleted *deleted, int32_t partition)
+{
+	struct backup_topic *topic = &deleted->topic;
+
+	if (partition >= topic->successors_n || partition >= topic->leaders_n || partition >= topic->leader_epochs_n)
+		return false;
+	struct backup_topic_successors *successors = &topic->successors[partition];
+	int32_t former = topic->leaders[partition];
+
+	for (int32_t i = 0; i < successors->brokers_n; i++) {
+		if (!takes_part(r, successors->brokers[i]))
+			continue;
+		topic->leaders[partition] = successors->brokers[i];
+		topic->leader_epochs[partition]++;
+		/* A leader that is only away keeps its log, in case the successor's is lost too. */
+		if (former >= 0 && !takes_part(r, former))
+			successors->brokers[i] = former;
+		else
+			successors->brokers[i] = successors->brokers[--successors->brokers_n];
+		deleted->has_new_leader = true;
+		return true;
+	}
+	return false;
+}
+
+/* The wait has a limit, since nobody can restore the topic meanwhile. */
 static bool awaits_leader(struct round *r, const struct backup_topic *topic, int32_t partition)
 {
 	struct backup_manager *m = round_manager(r);
 	int32_t leader = partition < topic->leaders_n ? topic->leaders[partition] : -1;
 
-	if (leader < 0 || topic->keep_until_ms <= r->began_ms)
+	if (leader < 0 || topic->keep_until_ms <= r->began_ms || takes_part(r, leader))
 		return false;
-	for (uint32_t i = 0; i < r->brokers_n; i++)
-		if (r->brokers[i].id == leader)
-			return false;
 	r->has_absent_leader = true;
 	if (m->leader_absent_ms == 0)
 		m->leader_absent_ms = r->began_mono_ms;
@@ -167,13 +198,18 @@ static void add_deleted_topic(struct round *r, struct round_deleted *deleted)
 	memcpy(name, deleted->topic.name.p, (size_t)deleted->topic.name.len);
 	add_records(r, &topic);
 	/* A cut that was made before the deletion lacks the records that came in between. */
-	deleted->has_last_point = has_id(&r->deleted_before, &topic.id);
+	bool is_after_deletion = has_id(&r->deleted_before, &topic.id);
+	bool may_elect = is_after_deletion && !r->has_unheard_broker && deleted->topic.keep_until_ms > r->began_ms;
+
+	deleted->has_last_point = is_after_deletion;
 	for (int32_t p = 0; p < topic.parts_n; p++) {
 		const struct backup_entries_entry *reported = find_reported(r, &topic.id, p);
 
 		if (reported && is_current(r, reported))
 			continue;
-		if (reported || r->has_unheard_broker || awaits_leader(r, &deleted->topic, p))
+		if (!reported && may_elect && elect_successor(r, deleted, p))
+			deleted->has_last_point = false;
+		else if (reported || r->has_unheard_broker || awaits_leader(r, &deleted->topic, p))
 			deleted->has_last_point = false;
 	}
 }

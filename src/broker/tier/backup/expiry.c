@@ -1,6 +1,7 @@
 /* expiry.c - deletes the points that have expired, and raises the horizon for the sweeps. See round.h. */
 #include "base/assert.h"
 #include "broker/tier/backup/round.h"
+#include "meta/restore_operations.h"
 
 #define EXPIRED_AT_ONCE 500
 
@@ -13,7 +14,7 @@ static const struct backup_object *find_oldest_needed(const struct tier *t)
 {
 	const struct backup_manager *m = &t->backups->manager;
 	int64_t future_ms = tier_time_ms(t) + 2 * (int64_t)CLOCKS_TOLERANCE_MS;
-	int64_t latest_ms = 0;
+	int64_t latest_ms = 0, held = meta_operations_oldest_point(t->catalog);
 	uint32_t n = 0;
 
 	for (uint32_t i = 0; i < m->snapshots.n && n < EXPIRED_AT_ONCE; i++) {
@@ -22,6 +23,8 @@ static const struct backup_object *find_oldest_needed(const struct tier *t)
 
 		/* The later ones are damaged, so the previous point is the newest that can be restored. */
 		if (name.version > m->previous.version)
+			break;
+		if ((int64_t)name.version > held)	/* BACKUP-18 */
 			break;
 		if (backup_name_has(name, POINT_CONFIRMATION))
 			continue;

@@ -3,6 +3,8 @@
 #include "base/vector.h"
 #include "broker/tier/backup/round.h"
 #include "meta/admin/admin.h"
+#include "meta/directories.h"
+#include "meta/restore_operations.h"
 
 #define OPS_AT_ONCE 200
 
@@ -42,6 +44,8 @@ static void stop_keeping_logs(struct backup_topic *topic)
 	topic->keep_until_ms = 0;
 	topic->leader_epochs_n = 0;
 	topic->leaders_n = 0;
+	topic->successors_n = 0;
+	topic->directory = STR("");
 	topic->is_tiered = false;
 	topic->is_excluded = false;
 }
@@ -80,6 +84,8 @@ void round_release_topics(struct round *r)
 	for (uint32_t i = 0; i < r->metadata.deleted_n; i++) {
 		struct round_deleted *deleted = &r->metadata.deleted[i];
 
+		if (deleted->has_new_leader)
+			write_topic(r, &deleted->topic, deleted->version);
 		if (!deleted->has_last_point)
 			continue;
 		stop_keeping_logs(&deleted->topic);
@@ -94,9 +100,7 @@ void round_release_topics(struct round *r)
 
 static const struct meta_topic *find_in_state(const struct round *r, const struct backup_topic *topic)
 {
-	const struct meta_topic *found = meta_topic(r->metadata.state, topic->name);
-
-	return found && uuid_eq(&found->id, &topic->id) ? found : NULL;
+	return meta_topic_once_named(r->metadata.state, topic->name, &topic->id);
 }
 
 /* BACKUP-13: a topic that is coming back with its id counts as deleted until it is whole. */
@@ -115,6 +119,8 @@ static bool has_expired(const struct round *r, const struct backup_topic *topic)
 	if (topic->is_discarded)
 		return true;
 	if (topic->keep_until_ms > 0 || find_in_state(r, topic))
+		return false;
+	if (meta_operation_reading(r->job.t->catalog, topic))	/* BACKUP-18 */
 		return false;
 	/* The point after its deletion may have come much later, and until then the one before stands. */
 	if (r->makes_point && points->n > 0 && points->v[0].name.version <= (uint64_t)topic->last_sequence)

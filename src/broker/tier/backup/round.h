@@ -25,6 +25,7 @@ struct round_deleted {			/* a deleted topic, with the version of its node after 
 	struct backup_topic topic;	/* in the round's arena */
 	int32_t version;
 	bool has_last_point;		/* in this round */
+	bool has_new_leader;		/* or else: this round has chosen one for a partition */
 };
 
 struct round_metadata {

@@ -109,6 +109,7 @@ static void run_attempt(struct restore_task *task)
 	struct restore_operation *op = &runner->attempt.op;
 
 	op->progress = op->error = op->hint = STR("");
+	op->is_closing = false;		/* the runner before this one has died in the exchange */
 	if (!save_operation(runner, op))
 		return;
 	backup_attempt_operation(&runner->attempt);

@@ -126,17 +126,13 @@ static void on_call_done(void *ctx, const struct kafka_result *result)
 	restore_task_wake(task);
 }
 
-/* All but a group's requests go to this broker: one of an earlier release would not check a step's operation. */
-static int call_cluster(void *ctx, const char *group, int16_t key, int16_t version, const void *request, void *response)
+static int call_route(struct restore_task *task, struct kafka_route route, int16_t key, int16_t version,
+		      const void *request, void *response)
 {
-	struct restore_task *task = ctx;
-	struct kafka_route route = { .kind = KAFKA_ROUTE_BROKER, .node = task->t->env->node_id };
 	struct restore_backup_request step;
 
 	if (task->is_stopped || !connect_to_cluster(task))
 		return E_CLOSED;
-	if (group)
-		route = (struct kafka_route){ .kind = KAFKA_ROUTE_GROUP, .node = KAFKA_NO_NODE, .key = group };
 	if (key == KAFKA_RESTORE_BACKUP) {
 		step = *(const struct restore_backup_request *)request;
 		step.operation_id = task->operation_id;
@@ -159,6 +155,24 @@ static int call_cluster(void *ctx, const char *group, int16_t key, int16_t versi
 		return task->call_err;
 	kafka_cluster_cancel(task->cluster);
 	return E_CLOSED;
+}
+
+static int call_broker(void *ctx, int32_t id, int16_t key, int16_t version, const void *request, void *response)
+{
+	const struct kafka_route route = { .kind = KAFKA_ROUTE_BROKER, .node = id };
+
+	return call_route(ctx, route, key, version, request, response);
+}
+
+/* All but a group's requests go to this broker: one of an earlier release would not check a step's operation. */
+static int call_cluster(void *ctx, const char *group, int16_t key, int16_t version, const void *request, void *response)
+{
+	struct restore_task *task = ctx;
+	const struct kafka_route route = { .kind = KAFKA_ROUTE_GROUP, .node = KAFKA_NO_NODE, .key = group };
+
+	if (group)
+		return call_route(task, route, key, version, request, response);
+	return call_broker(task, task->t->env->node_id, key, version, request, response);
 }
 
 /* ---- the task ---- */
@@ -225,6 +239,7 @@ void restore_task_start(struct restore_task *task)
 		.wait = wait_in_port,
 		.now_ms = read_mono_ms,
 		.call = call_cluster,
+		.call_broker = call_broker,
 		.show_progress = show_progress,
 		.on_fault = ignore_fault,
 		.show_difference = ignore_difference,

@@ -97,7 +97,11 @@ static void list_stalled_replicas(struct req *q, struct describer *d)
 		if (!out || !key)
 			break;
 		part_slot_key(table, slot, key);
-		out[n++] = (stalled_result){ str_of(key->topic), key->partition, (int32_t)(stall.seconds & INT32_MAX),
+		struct image_topic topic;
+
+		if (!q->w->im || !image_topic_by_id(q->w->im, &key->topic_id, &topic))
+			topic.name = str_of(key->topic);
+		out[n++] = (stalled_result){ topic.name, key->partition, (int32_t)(stall.seconds & INT32_MAX),
 					     str_of(part_stall_text(stall.reason)) };
 	}
 	d->directory.stalled_replicas = out;
@@ -186,7 +190,10 @@ static bool begin_clean_offset(struct req *q, struct describer *d, const struct 
 	out->clean_offset = view.log_start;	/* retention removes values too */
 	*read = (struct clean_offset_read){ .work = { .run = read_clean_offset, .done = on_clean_offset_read }, .q = q,
 					    .disk = env->disk, .out = out };
-	log_path_folder(&read->directory, env->log_dir, topic->name.p, out->partition_index);
+	struct part_key key;
+
+	part_slot_key(env->table, place.part.slot, &key);
+	log_path_folder(&read->directory, env->log_dir, key.topic, out->partition_index);
 	env->work->submit(env->work, &read->work);
 	return true;
 }

@@ -28,6 +28,7 @@
 #include "wire/kafka_gen.h"
 #include "wire/wire.h"
 
+#define STALE_METADATA_MS 600000	/* twice the clients' default metadata.max.age.ms */
 #define BIG_AT_ONCE 2			/* batches of a request with the other thread: those of others come between */
 
 struct part_op {			/* one partition of one request */
@@ -523,6 +524,19 @@ static void begin_append(struct part_op *p, const struct api_place *place)
 	append_submit(w, &p->a);
 }
 
+/* BACKUP-17. Clients retry both errors. */
+static int16_t check_exchange(const struct part_op *p, const struct uuid *id, const struct image_topic *topic)
+{
+	if (topic->is_closing && p->op->m->transactional_id.len >= 0)
+		return KAFKA_LEADER_NOT_AVAILABLE;
+	if (topic->exchanged_ms == 0 || !id || uuid_is_zero(id))
+		return KAFKA_NONE;
+	/* A producer that names topics by id means the former name, until it has asked for the metadata again. */
+	int64_t age_ms = cluster_now_ms(p->op->q->w->env) - topic->exchanged_ms;
+
+	return age_ms > -STALE_METADATA_MS && age_ms < STALE_METADATA_MS ? KAFKA_UNKNOWN_TOPIC_ID : KAFKA_NONE;
+}
+
 /* Leader, rights and minimum of replicas, now. */
 static bool find_place(struct part_op *p, struct str name, const struct uuid *id, struct api_place *place)
 {
@@ -541,6 +555,8 @@ static bool find_place(struct part_op *p, struct str name, const struct uuid *id
 	}
 	if (place->error == KAFKA_NONE && topic_is_restoring(place->topic.mirror))
 		place->error = KAFKA_LEADER_NOT_AVAILABLE;
+	if (place->error == KAFKA_NONE)
+		place->error = check_exchange(p, id, &place->topic);
 	if (place->error == KAFKA_NONE && mirror_is_read_only(place->topic.mirror)) {
 		place->error = KAFKA_POLICY_VIOLATION;
 		p->checked.message = MIRROR_READ_ONLY_MESSAGE;

@@ -101,7 +101,7 @@ function openRestoreDialog(cluster, topic, exists, atMs) {
           'Keep the present topic as',
           input(values, 'keptName', { placeholder: `${topic}-before-restore`, ...names }),
         ),
-        notice('busy', 'Stop its clients first. They wait meanwhile, and a group with members gets no offsets.'),
+        notice('busy', 'Stop its clients first. It is refused while a group or a transaction uses the topic.'),
       ],
       report()?.loses_records && checkbox(values, 'acceptLoss', 'Accept the loss', 'All other records are restored.'),
     ],
@@ -117,7 +117,7 @@ function confirmCancellation(cluster, { name, kept_name }) {
     title: `Cancel the restore of ${name}`,
     action: 'Cancel the restore',
     danger: true,
-    body: () => m('p', `The unfinished topic is removed.${kept_name ? ' The one that had its name comes back.' : ''}`),
+    body: () => m('p', `The unfinished topic is removed.${kept_name ? ' The present one stays as it is.' : ''}`),
     submit: async () => {
       await call(cluster, 'CancelRestore', { name });
       return 'The restore is cancelled.';

@@ -1,0 +1,193 @@
+/* present.c - the topic that a take-back will replace: its brokers, their room, and its settings. See steps.h. */
+#include "backup/steps.h"
+#include "base/array.h"
+#include "base/assert.h"
+#include "base/minmax.h"
+#include "meta/admin/admin.h"
+#include "wire/kafka_error.h"
+#include "wire/kafka_gen.h"
+
+#define METADATA_VERSION 12
+#define LOG_DIRS_VERSION 4
+#define CONFIGS_VERSION 4
+#define MIB (INT64_C(1) << 20)
+
+static void *allocate(struct backup_source *s, size_t n, size_t size)
+{
+	void *p = arena_array(&s->arena, n + 1, size);
+
+	must(p != NULL);		/* it is much smaller than a point */
+	return p;
+}
+
+static void copy_replicas(struct backup_source *s, const struct metadata_response_metadata_response_topic *topic,
+			  struct present_topic *present)
+{
+	size_t replicas = 0;
+
+	for (int32_t p = 0; p < topic->partitions_n; p++)
+		replicas += (size_t)max(topic->partitions[p].replica_nodes_n, 0);
+	present->id = topic->topic_id;
+	present->partitions = topic->partitions_n;
+	present->replicas = allocate(s, replicas, sizeof *present->replicas);
+	for (int32_t p = 0; p < topic->partitions_n; p++)
+		for (int32_t i = 0; i < topic->partitions[p].replica_nodes_n; i++)
+			present->replicas[present->replicas_n++] = (struct present_replica){
+				topic->partitions[p].partition_index, topic->partitions[p].replica_nodes[i]
+			};
+}
+
+bool restore_find_present(struct backup_restore *r, struct present_topic *ret)
+{
+	struct backup_source *s = &r->source;
+	struct metadata_request_metadata_request_topic asked = { .name = str_of(r->topic) };
+	const struct metadata_request request = { .topics = &asked, .topics_n = 1 };
+	struct metadata_response response;
+	int err = s->port->call(s->port->ctx, NULL, KAFKA_METADATA, METADATA_VERSION, &request, &response);
+
+	if (err != OK)
+		return restore_fail_call(s, STR(""), err, KAFKA_NONE, STR_NULL);
+	*ret = (struct present_topic){ .brokers = allocate(s, (size_t)max(response.brokers_n, 0), sizeof(int32_t)) };
+	for (int32_t i = 0; i < response.brokers_n; i++)
+		ret->brokers[ret->brokers_n++] = response.brokers[i].node_id;
+	if (response.topics_n == 1 && response.topics[0].partitions_n > 0)
+		copy_replicas(s, &response.topics[0], ret);
+	return true;
+}
+
+/* ---- room ---- */
+
+/* Which part of the restored topic the broker gets. It is placed like the present one. */
+static double find_share(const struct source_topic *t, const struct present_topic *present, int32_t broker)
+{
+	int64_t all = 0, own = 0;
+
+	for (int32_t p = 0; p < t->stored.partitions; p++)
+		all += t->partitions[p].end - t->partitions[p].start;
+	for (const struct present_replica *replica = present->replicas;
+	     replica < array_end(present->replicas, present->replicas_n); replica++) {
+		if (replica->broker != broker || replica->partition < 0)
+			continue;
+		for (int32_t p = replica->partition; p < t->stored.partitions; p += present->partitions)
+			own += t->partitions[p].end - t->partitions[p].start;
+	}
+	return all > 0 ? (double)own / (double)all : 0;
+}
+
+/* Tiered records leave the disk again, so they count only as far as the present topic has as many there. */
+static int64_t estimate_bytes(const struct source_topic *t, double share,
+			      const struct describe_log_dirs_response_describe_log_dirs_result *directory)
+{
+	int64_t local = (int64_t)(share * (double)t->bytes), all = local + (int64_t)(share * (double)t->tiered_bytes);
+	int64_t present = 0;
+
+	for (int32_t i = 0; i < directory->topics_n; i++)
+		for (int32_t k = 0; k < directory->topics[i].partitions_n; k++)
+			present += directory->topics[i].partitions[k].partition_size;
+	return max(local, min(all, present));
+}
+
+static bool check_broker(struct backup_restore *r, const struct describe_log_dirs_request *request, int32_t broker,
+			 double share)
+{
+	struct backup_source *s = &r->source;
+	struct describe_log_dirs_response response = { .error_code = KAFKA_NONE };
+	int err = s->port->call_broker(s->port->ctx, broker, KAFKA_DESCRIBE_LOG_DIRS, LOG_DIRS_VERSION, request,
+				       &response);
+
+	if (err != OK || response.error_code != KAFKA_NONE)
+		return restore_fail_call(s, STR("asking for the brokers' room"), err, response.error_code, STR_NULL);
+	if (response.results_n < 1 || response.results[0].usable_bytes < 0)
+		return true;
+	int64_t needed = estimate_bytes(restore_selected_topic(r), share, &response.results[0]);
+	int64_t spare = response.results[0].usable_bytes - backup_reserved_bytes(response.results[0].total_bytes);
+
+	if (needed > spare)
+		restore_add_obstacle(r, "too_little_room",
+				     "Broker %d needs about %lld MiB for the restored topic beside the present one, "
+				     "and can spare %lld MiB. Grow its volume, or delete other records.",
+				     (int)broker, (long long)((needed + MIB - 1) / MIB),
+				     (long long)(max(spare, 0) / MIB));
+	return true;
+}
+
+bool restore_check_room(struct backup_restore *r, const struct present_topic *present)
+{
+	int32_t *partitions = allocate(&r->source, (size_t)present->partitions, sizeof *partitions);
+	struct describe_log_dirs_request_describable_log_dir_topic topic = { str_of(r->topic), partitions,
+									     present->partitions };
+	const struct describe_log_dirs_request request = { .topics = &topic, .topics_n = 1 };
+	uint32_t obstacles = r->obstacles_n;
+
+	for (int32_t p = 0; p < present->partitions; p++)
+		topic.partitions[p] = p;
+	for (int32_t i = 0; i < present->brokers_n && r->obstacles_n == obstacles; i++) {
+		double share = find_share(restore_selected_topic(r), present, present->brokers[i]);
+
+		if (share > 0 && !check_broker(r, &request, present->brokers[i], share))
+			return false;
+	}
+	return true;
+}
+
+/* ---- differences ---- */
+
+/* Its value at the point; null: it had the default. */
+static struct str find_former_value(const struct backup_topic *topic, struct str name)
+{
+	for (int32_t i = 0; i < topic->settings_n; i++)
+		if (str_eq(topic->settings[i].name, name))
+			return topic->settings[i].value;
+	return STR_NULL;
+}
+
+static void compare_setting(struct backup_restore *r,
+			    const struct describe_configs_response_describe_configs_resource_result *now)
+{
+	struct str then = find_former_value(&restore_selected_topic(r)->stored, now->name);
+	struct str value = now->value.len >= 0 ? now->value : STR("none");
+
+	/* The restore sets it anew, and says so. */
+	if (str_is(now->name, "retention.paused.until.ms"))
+		return;
+	if (then.len < 0 && now->config_source != META_TOPIC)
+		return;
+	if (then.len < 0)
+		then = STR("the default that it had");
+	if (!str_eq(then, value))
+		restore_add_difference(r, "setting_changes", "%.*s goes from %.*s back to %.*s.", now->name.len,
+				       now->name.p, min(value.len, 200), value.p, min(then.len, 200), then.p);
+}
+
+static bool compare_settings(struct backup_restore *r)
+{
+	struct backup_source *s = &r->source;
+	struct describe_configs_request_describe_configs_resource topic = { .resource_type = RESOURCE_TOPIC,
+									    .resource_name = str_of(r->topic),
+									    .configuration_keys_n = -1 };
+	const struct describe_configs_request request = { .resources = &topic, .resources_n = 1 };
+	struct describe_configs_response response;
+	int err = s->port->call(s->port->ctx, NULL, KAFKA_DESCRIBE_CONFIGS, CONFIGS_VERSION, &request, &response);
+
+	if (err != OK)
+		return restore_fail_call(s, STR(""), err, KAFKA_NONE, STR_NULL);
+	for (int32_t i = 0; response.results_n == 1 && i < response.results[0].configs_n; i++)
+		compare_setting(r, &response.results[0].configs[i]);
+	return true;
+}
+
+bool restore_compare_present(struct backup_restore *r, const struct present_topic *present)
+{
+	int32_t partitions = restore_selected_topic(r)->stored.partitions;
+
+	if (partitions != present->partitions)
+		restore_add_difference(r, "partitions_change", "The number of partitions goes from %d back to %d.",
+				       (int)present->partitions, (int)partitions);
+	if (!compare_settings(r))
+		return false;
+	restore_add_difference(r, "new_topic_id",
+			       "%.300s gets a new id. Its channels are suspended until you resume them, and a mirror "
+			       "of it in another cluster stops copying it.",
+			       r->topic);
+	return true;
+}

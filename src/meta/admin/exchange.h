@@ -1,0 +1,15 @@
+/* exchange.h - a restored topic is built beside the present one, and then the two swap names (BACKUP-16). */
+#ifndef META_ADMIN_EXCHANGE_H
+#define META_ADMIN_EXCHANGE_H
+
+#include "meta/admin/admin.h"
+
+/* Creates the topic that is to be called final_name, if possible on the brokers of the one that has that name. */
+void control_create_beside(struct control *x, struct str final_name, struct create_topics_request_creatable_topic plan,
+			   struct create_topics_response *ret);
+/* Why the two cannot be exchanged at the moment; null: they can. */
+struct str control_find_exchange_obstacle(struct control *x, const struct meta_topic *restored);
+/* Each keeps its id, replicas, directory and settings. The restored one is released to clients. */
+void control_exchange_topics(struct control *x, const struct meta_topic *present, const struct meta_topic *restored);
+
+#endif

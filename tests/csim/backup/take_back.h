@@ -1,0 +1,46 @@
+/* take_back.h - what take_back.c and the clients of its topic, in users.c, share. */
+#ifndef CSIM_TAKE_BACK_H
+#define CSIM_TAKE_BACK_H
+
+#include "backups.h"
+
+#define USED_TOPIC "used"
+#define KEPT_TOPIC "used-kept"
+#define USED_RECORDS_MAX 200
+#define USED_VALUE_BYTES 16
+#define EARLY_POSITION 1		/* the group's at the point */
+#define LATE_POSITION 1000		/* and its next one */
+
+enum used_outcome { USED_UNKNOWN,
+		    USED_COMMITTED,
+		    USED_ABORTED };
+
+struct used_record {
+	bool is_acknowledged;
+	enum used_outcome outcome;
+};
+
+struct users {
+	struct used_record records[USED_RECORDS_MAX];
+	uint32_t records_n;
+	int64_t late_position;		/* the last one of the present topic that was acknowledged */
+};
+
+extern struct users users;
+
+/* The value of a record, without a final 0. */
+void users_make_value(uint32_t record, char ret[USED_VALUE_BYTES]);
+/* All of these run the simulator. An idempotent producer writes one record, and retries until that is acknowledged. */
+void users_produce(void);
+/* The next step of the transactional producer: it writes a record, or ends its transaction. */
+void users_transact(void);
+void users_end_transaction(void);
+/* The next step of the group's member: it joins, fetches its position, or commits the next one. */
+void users_consume(void);
+void users_leave_group(void);
+/* As an administrator, while the group has no member. */
+void users_set_position(int64_t position);
+/* -1: the group has none. */
+int64_t users_fetch_position(const char *topic);
+
+#endif
