@@ -8,7 +8,7 @@
 
 #define BATCH_BYTES_TARGET (UINT32_C(1) << 20)	/* or one letter */
 #define PLAIN_BYTES_MIN ((size_t)32 << 20)	/* a batch may always decompress to this; the loop waits meanwhile */
-#define OWN_HEADERS 7
+#define OWN_HEADERS 8
 #define COPIED_HEADERS_MAX 65536
 #define RECORD_FRAME_BYTES 40		/* bounds of the lengths and deltas around a record's contents, */
 #define HEADER_FRAME_BYTES 10		/* and around a header's */
@@ -94,9 +94,10 @@ static void add_letter(struct build *b, struct batch_record record, enum letter_
 	const struct share_failure *failure = next_failure(b);
 	struct batch_header *headers = mem_alloc(((size_t)record.headers + OWN_HEADERS) * sizeof *headers), header;
 	const char *omission = omission_name(copy);
-	char partition[NUMBER_BYTES], offset[NUMBER_BYTES], deliveries[NUMBER_BYTES];
+	char partition[NUMBER_BYTES], offset[NUMBER_BYTES], deliveries[NUMBER_BYTES], topic_id[UUID_TEXT + 1];
 	int32_t n = 0;
 
+	uuid_text(&b->order->topic_id, topic_id);
 	headers[n++] = text_header(LETTER_HEADER_TOPIC, b->order->topic);
 	headers[n++] = number_header(LETTER_HEADER_PARTITION, b->order->partition, partition);
 	headers[n++] = number_header(LETTER_HEADER_OFFSET, failure->offset, offset);
@@ -104,6 +105,7 @@ static void add_letter(struct build *b, struct batch_record record, enum letter_
 	headers[n++] = number_header(LETTER_HEADER_DELIVERIES, failure->deliveries, deliveries);
 	headers[n++] = text_header(LETTER_HEADER_MESSAGE,
 				   str_of(failure->rejected ? LETTER_MESSAGE_REJECTED : LETTER_MESSAGE_EXCEEDED));
+	headers[n++] = text_header(LETTER_HEADER_TOPIC_ID, str_of(topic_id));
 	if (omission)
 		headers[n++] = text_header(LETTER_HEADER_OMITTED, str_of(omission));
 	/* With headers of these names, a producer could make its record's letter name another record. */

@@ -2,7 +2,7 @@
  * share_letter.h - builds a batch of dead letters [KIP-1191] from the records that a share group gives up.
  *
  * A letter has Kafka's headers. A copy also has the record's key and value, and then the record's own headers, which
- * Kafka drops. A letter that should be a copy and cannot be one says why, in a header of Moldau's own.
+ * Kafka drops. Headers of Moldau's own have the topic's id, and say why a letter that should be a copy is none.
  */
 #ifndef GROUP_SHARE_LETTER_H
 #define GROUP_SHARE_LETTER_H
@@ -12,6 +12,7 @@
 
 #define LETTER_HEADER_PREFIX "__dlq.errors."
 #define LETTER_HEADER_TOPIC LETTER_HEADER_PREFIX "topic"
+#define LETTER_HEADER_TOPIC_ID LETTER_HEADER_PREFIX "topic.id"
 #define LETTER_HEADER_PARTITION LETTER_HEADER_PREFIX "partition"
 #define LETTER_HEADER_OFFSET LETTER_HEADER_PREFIX "offset"
 #define LETTER_HEADER_GROUP LETTER_HEADER_PREFIX "group"
@@ -34,6 +35,7 @@ enum letter_copy {
 
 struct letter_order {
 	struct str group, topic;
+	struct uuid topic_id;
 	int32_t partition;
 	const struct share_failure *failures;	/* in order of offset; at least one */
 	int32_t failures_n;

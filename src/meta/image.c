@@ -479,6 +479,17 @@ bool image_dead_letters(const struct image *im, struct str group, struct image_d
 	return true;
 }
 
+bool image_is_dead_letter_topic(const struct image *im, struct str topic)
+{
+	for (uint32_t i = 0; i < im->h->groups_n; i++) {
+		const struct block_dead_letters *letters = &im->groups[i].dead_letters;
+
+		if (letters->topic.len == topic.len && str_eq(text(im, letters->topic), topic))
+			return true;
+	}
+	return false;
+}
+
 struct str image_next_dead_letter_group(const struct image *im, uint32_t *cursor, char room[GROUP_CONFIG_KEY_MAX])
 {
 	while (*cursor < im->h->groups_n) {

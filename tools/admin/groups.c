@@ -26,6 +26,7 @@ static const struct cli_option options[] = {
 	{ "all", false, NULL, "dead-letters: also those that were sent again" },
 	{ "count", true, "N", "dead-letters: at most so many (default 100)" },
 	{ "letter", true, "PARTITION:OFFSET", "resend: only this letter; may be given several times" },
+	{ "same-records", false, NULL, "resend: a topic with a new id has the same records, as after a restore" },
 	{ "to", true, "TOPIC", "resend: to this topic instead of each record's own" },
 	{ "dead-letter-topic", true, "TOPIC", "dead-letters, resend: this one instead of the group's" },
 	CLI_COMMON

@@ -24,6 +24,7 @@ void groups_leaders(struct kc *k, struct progress *v, uint32_t n);
 struct groups_who {			/* "" and -1: no member */
 	const char *member;
 	int32_t generation;
+	bool never_expires;		/* what it commits */
 };
 /* One offset. Errors of route_call(), E_BAD; *ret_code: Kafka's. */
 int groups_commit(struct kc *k, struct kafka_route *group, const struct groups_who *who, const char *topic,

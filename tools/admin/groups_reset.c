@@ -8,6 +8,9 @@
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
+#define LAST_VERSION_WITH_RETENTION 4	/* of OffsetCommit */
+#define RETENTION_FOR_EVER_MS (INT64_MAX / 2)	/* Kafka adds the time to it */
+
 enum way { TO_EARLIEST, TO_LATEST, TO_OFFSET, TO_DATETIME, SHIFT_BY, WAYS };
 
 struct reset {
@@ -113,6 +116,7 @@ static int64_t target(struct kc *k, const struct reset *how, const struct progre
 int groups_commit(struct kc *k, struct kafka_route *group, const struct groups_who *who, const char *topic,
 		  int32_t partition, int64_t offset, int16_t *ret_code)
 {
+	int version = who->never_expires ? LAST_VERSION_WITH_RETENTION : 8;
 	struct offset_commit_request_offset_commit_request_partition one = { .partition_index = partition,
 		.committed_offset = offset, .committed_leader_epoch = -1, .commit_timestamp = -1 };
 	struct offset_commit_request_offset_commit_request_topic t = { .name = str_of(topic), .partitions = &one,
@@ -126,14 +130,16 @@ int groups_commit(struct kc *k, struct kafka_route *group, const struct groups_w
 	q.generation_id_or_member_epoch = who->generation;
 	q.topics = &t;
 	q.topics_n = 1;
-	int err = route_call(k, group, KAFKA_OFFSET_COMMIT, 8, &q, &r, ret_code);
+	if (who->never_expires)
+		q.retention_time_ms = RETENTION_FOR_EVER_MS;
+	int err = route_call(k, group, KAFKA_OFFSET_COMMIT, version, &q, &r, ret_code);
 
 	return err == OK && *ret_code == 0 && (r.topics_n != 1 || r.topics[0].partitions_n != 1) ? E_BAD : err;
 }
 
 static int commit(struct kc *k, struct kafka_route *group, const struct progress *p, int64_t offset)
 {
-	const struct groups_who nobody = { "", -1 };
+	const struct groups_who nobody = { "", -1, .never_expires = false };
 	int16_t code;
 	int err = groups_commit(k, group, &nobody, p->topic, p->partition, offset, &code);
 

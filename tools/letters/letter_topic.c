@@ -62,6 +62,8 @@ static void take_header(struct letter *letter, struct str name, struct str value
 {
 	if (str_is(name, LETTER_HEADER_TOPIC))
 		copy_text(value, letter->topic, sizeof letter->topic);
+	else if (str_is(name, LETTER_HEADER_TOPIC_ID))
+		copy_text(value, letter->topic_id, sizeof letter->topic_id);
 	else if (str_is(name, LETTER_HEADER_PARTITION))
 		letter->source_partition = parse_number(value, INT32_MAX);
 	else if (str_is(name, LETTER_HEADER_OFFSET))

@@ -2,7 +2,7 @@
  * letters.h - `moldau groups dead-letters` and `resend`: the dead letters of a share group [KIP-1191].
  *
  * Both work as any client does, with the user's own permissions. How far the letters were sent again is
- * the committed offset of the consumer group GROUP.resent in the dead-letter topic.
+ * the committed offset of the consumer group GROUP.resent in the dead-letter topic. It never expires.
  */
 #ifndef TOOLS_LETTERS_LETTERS_H
 #define TOOLS_LETTERS_LETTERS_H
@@ -17,6 +17,7 @@ struct letter {
 	int32_t partition;		/* of the dead-letter topic, as are the next two */
 	int64_t offset, timestamp;
 	char topic[LETTERS_TOPIC_BYTES];	/* of the record that failed; "": the letter does not name it */
+	char topic_id[UUID_TEXT + 1];	/* the same; Kafka and release 0.6.0 do not name it */
 	int64_t source_partition, source_offset, deliveries;	/* -1: the letter does not say */
 	const char *reason;		/* "rejected", "delivery_limit" or "unknown" */
 	char omitted[32];		/* why it has no copy although it should; "": it does not say */

@@ -18,6 +18,7 @@
 #define BATCH_BYTES (256 << 10)		/* or one record */
 #define SOURCE_FETCH_BYTES (16 << 10)	/* or one batch */
 #define CLOCK_SKEW_MS 60000
+#define METADATA_VERSION 10		/* the first with ids */
 #define PROGRESS_US 5000000
 
 struct resend {
@@ -55,7 +56,7 @@ static int32_t destination_partition(const struct resend *r, const struct letter
 
 static int commit(struct resend *r, int32_t partition, int64_t offset)
 {
-	const struct groups_who nobody = { "", -1 };
+	const struct groups_who nobody = { "", -1, .never_expires = true };
 	const char *what = "cannot record which letters were sent again";
 	int16_t code = KAFKA_NONE;
 
@@ -181,12 +182,13 @@ static int add_to_batch(struct resend *r, struct letter *letter)
 
 /* ---- one letter ---- */
 
-/* A record that is newer than its letter is another one: its topic was created again, or restored. */
 static bool on_source_record(void *ctx, const struct fetched_record *fetched)
 {
 	struct resend *r = ctx;
+	bool is_newer = fetched->record.timestamp - CLOCK_SKEW_MS > r->wanted->timestamp;
 
-	if (fetched->record.timestamp - CLOCK_SKEW_MS <= r->wanted->timestamp) {
+	/* For a letter without its topic's id, the time is the only sign that the topic was created again. */
+	if (r->wanted->topic_id[0] || !is_newer) {
 		letter_set_record(r->wanted, &fetched->record);
 		r->wanted = NULL;
 	}
@@ -209,6 +211,33 @@ static int read_source(struct resend *r, struct letter *letter)
 		if (err != OK || code != KAFKA_NONE || reader_is_stalled(&r->source_reader, &cursor))
 			return reader_fail(&r->source_reader, &cursor, "cannot read a letter's record", err, code);
 	}
+	return CLI_OK;
+}
+
+/* Sets r->wanted again if the record is another topic's. That is asked after the read, since no id ever returns. */
+static int check_topic_id(struct resend *r, struct letter *letter)
+{
+	struct metadata_request_metadata_request_topic topic = { .name = str_of(letter->topic) };
+	struct metadata_request request = { .topics = &topic, .topics_n = 1 };
+	const char *what = "cannot find the topic of a letter's record";
+	struct metadata_response response;
+	char id[UUID_TEXT + 1];
+
+	if (!letter->topic_id[0] || cli_has(r->c, "same-records"))
+		return CLI_OK;
+	int err = kc_call(r->letters.k, KC_ANY, KAFKA_METADATA, METADATA_VERSION, &request, &response);
+
+	if (err != OK || response.topics_n != 1)
+		return kc_fail(r->letters.k, what, err == OK ? E_BAD : err);
+	if (response.topics[0].error_code != KAFKA_NONE)
+		return kc_refused(what, response.topics[0].error_code, STR_NULL);
+	uuid_text(&response.topics[0].topic_id, id);
+	if (strcmp(id, letter->topic_id) == 0)
+		return CLI_OK;
+	r->wanted = letter;
+	printable_line(stderr, "moldau: letter %d:%lld is of an earlier topic named %s. If that one was restored or "
+			       "mirrored, send it with --letter and --same-records",
+		       letter->partition, (long long)letter->offset, letter->topic);
 	return CLI_OK;
 }
 
@@ -241,10 +270,11 @@ static int refuse_foreign(const struct resend *r, const struct letter *letter)
 static bool is_duplicate(struct resend *r, const struct letter *letter)
 {
 	size_t bytes = (size_t)(letter->record.header_at - letter->memory);
-	char key[LETTERS_TOPIC_BYTES + 80];
+	char key[LETTERS_TOPIC_BYTES + UUID_TEXT + 80];
 
-	(void)snprintf(key, sizeof key, "%s %lld %lld %x", letter->topic, (long long)letter->source_partition,
-		       (long long)letter->source_offset, crc32c(0, letter->memory, bytes));
+	(void)snprintf(key, sizeof key, "%s %s %lld %lld %x", letter->topic, letter->topic_id,
+		       (long long)letter->source_partition, (long long)letter->source_offset,
+		       crc32c(0, letter->memory, bytes));
 	if (json_object_get(r->seen, key))
 		return true;
 	json_object_set_new_nocheck(r->seen, key, json_true());
@@ -265,6 +295,8 @@ static int send_letter(struct resend *r, struct letter *letter)
 	r->wanted = NULL;
 	int status = letter->has_copy ? CLI_OK : read_source(r, letter);
 
+	if (status == CLI_OK && !letter->has_copy && !r->wanted)
+		status = check_topic_id(r, letter);
 	if (status != CLI_OK)
 		return status;
 	if (!r->wanted)
@@ -291,7 +323,9 @@ static void show_progress(struct resend *r)
 /* The cursor stops where the partition ended at first: records that fail again must not keep the command going. */
 static int send_range(struct resend *r, struct cursor *cursor)
 {
-	int status = CLI_OK;
+	int64_t position = letter_topic_position(&r->letters, cursor->route.partition);
+	/* A position from an earlier release, from a mirror or from `groups reset` would otherwise still expire. */
+	int status = position < 0 ? CLI_OK : commit(r, cursor->route.partition, position);
 
 	while (status == CLI_OK && !cursor_is_at_end(cursor)) {
 		status = letter_topic_read(&r->letters, cursor);

@@ -400,7 +400,7 @@ int member_beat(struct member *m, bool *ret_again)
 
 int member_commit(struct member *m, const char *topic, int32_t partition, int64_t offset)
 {
-	const struct groups_who who = { m->id, m->generation };
+	const struct groups_who who = { m->id, m->generation, .never_expires = false };
 	int16_t code;
 	int err = groups_commit(m->k, &m->route, &who, topic, partition, offset, &code);
 

@@ -1,12 +1,15 @@
 """Dead letters of share groups (KIP-1191) on three brokers, and `moldau groups dead-letters` and `resend`."""
 import json
 import os
+import time
+from unittest.mock import ANY
 
 import health
 import pytest
 import secured
 from authorization_table import USERS
 from cluster import wait_for
+from confluent_kafka import Producer
 from kafka_schema import Connection
 from replicated import ReplicatedCluster
 from sharewire import ACCEPT, COPY, LETTER_TOPIC, LETTERS_ENABLED, REJECT, RELEASE, Member, read_letters
@@ -72,7 +75,7 @@ def test_rejected_and_exhausted_records_get_letters_with_kafkas_headers(cluster)
     a.disconnect()      # as a consumer does that a record crashes
     assert letters_of(queue, 4) == {
         offset: {"key": "k", "value": str(offset), "topic": "jobs", "partition": "0", "offset": str(offset),
-                 "group": "jobs", "delivery.count": count, "message": message, "trace": "t"}
+                 "group": "jobs", "delivery.count": count, "message": message, "trace": "t", "topic.id": ANY}
         for offset, count, message in ((1, "1", REJECTED), (2, "2", EXCEEDED), (3, "2", EXCEEDED))}
     assert total("recordcount") == before + 3 and total("totalproducerequests") > 0
 
@@ -120,7 +123,8 @@ def test_the_topic_is_created_if_the_brokers_allow_it(cluster):
     take(a, 1)
     assert a.acknowledge((0, 0, REJECT)) == 0
     assert letters_of(queue, 1) == {0: {"key": None, "value": None, "topic": "created", "partition": "0", "offset": "0",
-                                        "group": "created", "delivery.count": "1", "message": REJECTED}}
+                                        "group": "created", "delivery.count": "1", "message": REJECTED,
+                                        "topic.id": ANY}}
     cluster.moldau("configs", "reset", "--broker-defaults", setting)
 
 
@@ -172,6 +176,43 @@ def test_the_command_lists_letters_and_sends_each_again_once(cluster, copies):
     assert consume(cluster, f"{name}-retry") == ["k a trace=t"]
     assert "no such letter" in cluster.moldau("groups", "resend", name, "--letter", "0:9", check=False).stderr
     assert cluster.moldau("groups", "resend", name, "--letter", "9", check=False).returncode == 2
+
+
+def test_the_command_knows_a_letters_record_by_its_topics_id_and_not_by_its_time(cluster):
+    def reject(value, timestamp):
+        queue.produce([value], timestamp=timestamp)
+        member = queue.member()
+        assert list(take(member, 1)) == [0] and member.acknowledge((0, 0, REJECT)) == 0
+        wait_for("the letter", lambda: member.progress() == (1, 0))
+        member.disconnect()
+
+    queue = make_queue(cluster, "renewed", copies=False)
+    reject("broken", int(time.time() - 100) * 1000)
+    cluster.moldau("topics", "delete", "renewed")
+    cluster.create_topic("renewed")
+    reject("early", int(time.time() + 600) * 1000)
+    result = cluster.moldau("groups", "resend", "renewed", check=False)
+    assert result.returncode == 1 and "letter 0:0 is of an earlier topic" in result.stderr
+    assert result.stdout == "sent 1 record again; records that are gone: 1\n"
+    assert as_json(cluster, "resend", "renewed", "--letter", "0:0", "--same-records", "--dry-run")["sent"] == 1
+
+
+def test_the_commands_position_outlives_the_offsets_of_idle_groups():
+    cluster = ReplicatedCluster(settings={**SETTINGS, "offsets.retention.minutes": 1,
+                                          "offsets.retention.check.interval.ms": 1000}).start()
+    try:
+        queue = make_queue(cluster, "lasting")
+        queue.produce(["job"])
+        member = queue.member()
+        take(member, 1)
+        assert member.acknowledge((0, 0, REJECT)) == 0
+        letters_of(queue, 1)
+        assert as_json(cluster, "resend", "lasting")["sent"] == 1
+        cluster.moldau("groups", "reset", "idle", "--topic", "lasting", "--to-latest")
+        wait_for("a later offset has expired", lambda: "idle" not in cluster.moldau("groups", "list").stdout, 180)
+        assert as_json(cluster, "resend", "lasting")["sent"] == 0
+    finally:
+        cluster.finish()
 
 
 def test_the_command_passes_duplicates_and_other_groups_and_stops_at_a_forged_letter(cluster):
@@ -277,4 +318,17 @@ def test_nobody_gains_a_permission_by_dead_letters(secured_cluster):
     assert next_letter() == (None, "not_permitted"), "half has chosen where they go"
     allow("Read", "--topic", "secret")
     assert next_letter() == ("classified", None)
+
+    def forge(group, topic):
+        results = []
+        producer = Producer({"bootstrap.servers": cluster.address("ADMIN"), "security.protocol": "SASL_PLAINTEXT",
+                             "sasl.mechanism": "PLAIN", "sasl.username": "half", "sasl.password": USERS["half"],
+                             "compression.type": "lz4"})
+        producer.produce("dlq.g", "x" * 1000, headers={"__dlq.errors.group": group, "__dlq.errors.topic": topic},
+                         on_delivery=lambda error, _: results.append(error.code() if error else 0))
+        assert producer.flush(60) == 0
+        return results[0]
+
+    allow("Read", "--group", "own")
+    assert (forge("own", "dlq.g"), forge("own", "secret"), forge("g", "dlq.g")) == (0, 29, 29)
     assert "author" not in cluster.moldau("configs", "describe", "--group", "g", "--all").stdout

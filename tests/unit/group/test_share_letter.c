@@ -65,6 +65,7 @@ static struct letter_order order_of(const struct source *s, const struct share_f
 	return (struct letter_order){
 		.group = STR("g"),
 		.topic = STR("jobs"),
+		.topic_id = { { 1 } },
 		.partition = 3,
 		.failures = failures,
 		.failures_n = n,
@@ -96,7 +97,8 @@ static void check_letter(const struct source *s, const struct share_failure *fai
 
 	format_headers(record, found, sizeof found);
 	snprintf(expected, sizeof expected,
-		 "topic=jobs;partition=3;offset=%d;group=g;delivery.count=%d;message=%s;%s%s;",
+		 "topic=jobs;partition=3;offset=%d;group=g;delivery.count=%d;message=%s;"
+		 "topic.id=AQAAAAAAAAAAAAAAAAAAAA;%s%s;",
 		 (int)failure->offset, failure->deliveries,
 		 failure->rejected ? "Offset rejected by client." : "Offset delivery count exceeded the threshold.",
 		 omission ? "copy.omitted=" : "trace=t", omission ? omission : "");

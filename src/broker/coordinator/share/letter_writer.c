@@ -348,6 +348,7 @@ static void produce(struct letter_writer *w, const struct destination *to, enum 
 	struct letter_order order = {
 		.group = w->partition->group->id,
 		.topic = to->source.name,
+		.topic_id = to->source.id,
 		.partition = w->partition->id.partition,
 		.failures = w->failures,
 		.failures_n = w->failures_n,

@@ -17,6 +17,7 @@
 #include "broker/worker/api/api.h"
 #include "broker/worker/append.h"
 #include "broker/part_conf.h"
+#include "broker/worker/api/guard.h"
 #include "broker/worker/api/produce_check.h"
 #include "broker/worker/api/replication.h"
 #include "broker/worker/traffic/reasons.h"
@@ -664,6 +665,9 @@ static void begin_part(struct part_op *p, const struct produce_request_topic_pro
 		return;
 	}
 	if (!find_place(p, t->name, q->version >= 13 ? &t->topic_id : NULL, &place))
+		return;
+	p->error = guard_check_letters(q, place.topic.name, records);
+	if (p->error != KAFKA_NONE)
 		return;
 	if (!produce_check(q, &place.topic, records, p->a.head, &p->a.batch, &p->checked))
 		begin_big(p, &place.topic, records);

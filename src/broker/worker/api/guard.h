@@ -28,6 +28,11 @@ int32_t guard_operations(struct req *q, enum acl_resource resource, struct str n
 /* Replaces the place of a Fetch partition with an error unless the client may read it. name: null for a topic id. */
 void guard_fetch(struct req *q, bool as_replica, struct str name, struct api_place *place);
 
+/* ---- guard_letters.c: a dead letter needs the rights of the group and the topic that it names ---- */
+
+/* For what a producer sends to one partition of the topic. Returns Kafka's error code. */
+int16_t guard_check_letters(struct req *q, struct str topic, struct bytes records);
+
 /* ---- guard_topology.c: every topic of a streams group's topology needs Describe ---- */
 
 struct streams_group_describe_response;

@@ -27,6 +27,7 @@ function parseLetter(record) {
     record,
     id: `${record.partition}:${record.offset}`,
     source: { topic: header('topic'), partition: Number(header('partition')), offset: Number(header('offset')) },
+    topicId: header('topic.id'),
     deliveries: header('delivery.count'),
     reason: REASONS.get(header('message') ?? '') ?? NONE,
     omitted: header('copy.omitted'),
@@ -49,15 +50,19 @@ async function loadLetterTopic(cluster, id) {
 }
 
 /** The letter's copy, or else the record that it names. */
-async function loadFailedRecord(cluster, topic, { record, source, hasCopy }) {
+async function loadFailedRecord(cluster, topic, { record, source, topicId, hasCopy }) {
   const options = { bytesMax: RESEND_BYTES, raw: true };
   if (hasCopy) {
     const copy = await loadRecord(cluster, topic, record, options);
     return { ...copy, headers: copy.headers.filter(isOwnHeader) };
   }
   const original = await loadRecord(cluster, source.topic, source, options);
-  // Its topic was created again, or restored.
-  if (original.timestamp > record.timestamp + CLOCK_SKEW_MS) throw new Error('This record cannot be read any more.');
+  const { topics } = await call(cluster, 'TopicIds', { topics: [{ name: source.topic }] });
+  // For a letter without its topic's id, the time is the only sign that the topic was created again.
+  const isOfOtherTopic = topicId
+    ? topics[0]?.topic_id !== topicId
+    : original.timestamp > record.timestamp + CLOCK_SKEW_MS;
+  if (isOfOtherTopic) throw new Error('The letter is of an earlier topic of this name.');
   return original;
 }
 

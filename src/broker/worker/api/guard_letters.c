@@ -1,0 +1,71 @@
+/*
+ * guard_letters.c - authorizes dead letters that a client writes itself, as a copying tool does. See guard.h.
+ *
+ * `moldau groups resend` writes a letter's copy to the topic that the letter names, with the rights of whoever runs it.
+ * So anyone who may write to a shared dead-letter topic could otherwise write to another team's topic.
+ */
+#include "base/strings.h"
+#include "broker/worker/api/guard.h"
+#include "broker/worker/worker.h"
+#include "group/share_letter.h"
+#include "meta/dead_letters.h"
+#include "wire/codec.h"
+#include "wire/kafka_error.h"
+
+#define PLAIN_BYTES_MAX (4 << 20)	/* that are decompressed in the loop */
+
+static bool may_write_any_letter(struct req *q)
+{
+	return guard_allows_listing(q, ACL_WRITE, ACL_TOPIC, STR("*")) &&
+	       guard_allows_listing(q, ACL_READ, ACL_GROUP, STR("*"));
+}
+
+static bool may_write_header(struct req *q, const struct batch_header *header)
+{
+	if (header->value.len < 0)
+		return true;
+	if (str_is(header->key, LETTER_HEADER_TOPIC))
+		return guard_allows(q, ACL_WRITE, ACL_TOPIC, str_of_bytes(header->value));
+	/* With --to, the copy goes to a topic that the letter does not name. */
+	if (str_is(header->key, LETTER_HEADER_GROUP))
+		return guard_allows(q, ACL_READ, ACL_GROUP, str_of_bytes(header->value));
+	return true;
+}
+
+static int16_t check_records(struct req *q, const struct batch_head *head, const uint8_t *plain, size_t len)
+{
+	struct batch_records records;
+	struct batch_record record;
+	struct batch_header header;
+
+	batch_records_init(&records, head, plain, len);
+	while (batch_records_next(&records, &record) == OK)
+		while (batch_header_next(&record, &header) == OK)
+			if (!may_write_header(q, &header))
+				return KAFKA_TOPIC_AUTHORIZATION_FAILED;
+	return KAFKA_NONE;
+}
+
+int16_t guard_check_letters(struct req *q, struct str topic, struct bytes records)
+{
+	const uint8_t *at = records.p, *batch, *plain;
+	size_t left = records.len > 0 ? (size_t)records.len : 0, len;
+	struct batch_head head;
+	struct buf scratch;
+	int16_t code;
+
+	if (!image_is_dead_letter_topic(q->w->im, topic) || may_write_any_letter(q))
+		return KAFKA_NONE;
+	/* That is an old format without headers, or else batch_check() will refuse it. */
+	if (batch_next(&at, &left, &head, &batch) != OK)
+		return KAFKA_NONE;
+	buf_init(&scratch, PLAIN_BYTES_MAX);
+	int err = batch_plain(batch, &head, codec_port(q->w->codec), &scratch, &plain, &len);
+
+	if (err == OK)
+		code = check_records(q, &head, plain, len);
+	else
+		code = err == E_LIMIT ? KAFKA_MESSAGE_TOO_LARGE : KAFKA_CORRUPT_MESSAGE;
+	buf_release(&scratch);
+	return code;
+}
