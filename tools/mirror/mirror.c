@@ -30,7 +30,7 @@ static const struct cli_option options[] = {
 	{ "dry-run", false, NULL, "create: check the source, and print what would be copied" },
 	{ "partitions", false, NULL, "describe: list all partitions, not only those in trouble" },
 	{ "force", false, NULL, "promote: do not wait for the source; what is not copied yet stays there" },
-	{ "accept-not-carried-over", false, NULL, "promote: go ahead although some of the source's items are missing" },
+	{ "accept-not-carried-over", false, NULL, "check, promote: although a topic, a group or a Deny is missing" },
 	{ "inventory", false, NULL, "check: list all that the source has, and what becomes of each item" },
 	{ "topics-file", true, "FILE", "check, promote, verify: more topics or patterns, one on each line" },
 	{ "to", true, "DIRECTORY", "set-aside: where the records are saved" },

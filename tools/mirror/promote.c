@@ -108,23 +108,33 @@ static int32_t count_not_carried(const struct check_mirror_response *response)
 	return n;
 }
 
-static void print_verdict(const struct check_mirror_response *response, bool is_ready)
+/* The items for which `promote` with these options would be refused. A broker of 0.6.0 does not tell them apart. */
+static int32_t count_unconfirmed(const struct cli *c, const struct check_mirror_response *response)
 {
-	int32_t not_carried = count_not_carried(response);
+	if (cli_has(c, "accept-not-carried-over"))
+		return 0;
+	return response->harmful < 0 ? count_not_carried(response) : response->harmful;
+}
 
+static bool has_only_warnings(const struct check_mirror_response *response)
+{
+	return response->findings_n == 0 || str_is(response->findings[0].severity, "warning");
+}
+
+static void print_verdict(const struct check_mirror_response *response, int32_t unconfirmed)
+{
 	if (response->totals_n == 0)
 		puts("The broker runs an earlier release, and has taken no inventory of the source.");
 	if (response->findings_n == 0)
 		puts("\nNothing would block a promotion, and nothing would be lost.");
 	else if (str_is(response->findings[0].kind, "left_behind"))
 		puts("\nThe promoted topics lack records of the source.");
-	else if (!is_ready)
+	else if (!has_only_warnings(response))
 		puts("\nThe mirror is not ready: a loss stops a promotion, and an obstacle holds its topic back.");
-	else if (not_carried > 0)
-		printf("\nNo record would be lost, but %d item%s not carried over. Follow the warnings, or promote "
-		       "with "
-		       "--accept-not-carried-over.\n",
-		       not_carried, not_carried == 1 ? " is" : "s are");
+	else if (unconfirmed > 0)
+		printf("\nThe mirror is not ready: %d item%s not carried over would harm records, offsets or access. "
+		       "Follow the warnings, or add --accept-not-carried-over.\n",
+		       unconfirmed, unconfirmed == 1 ? " that is" : "s that are");
 	else
 		puts("\nA promotion would go ahead. Read the warnings first.");
 }
@@ -144,7 +154,8 @@ int mirror_check(struct kc *k, const struct cli *c)
 	if (status != CLI_OK)
 		return status;
 	json_t *result = wire_to_json(&wire_check_mirror_response, 0, &response);
-	bool is_ready = response.findings_n == 0 || str_is(response.findings[0].severity, "warning");
+	int32_t unconfirmed = count_unconfirmed(c, &response);
+	bool is_ready = has_only_warnings(&response) && unconfirmed == 0;
 
 	if (cli_json(c)) {
 		cli_print_json(json_pack("{s:s, s:b, s:i, s:O, s:O, s:O*}", "name", c->args[1], "ready", is_ready,
@@ -155,7 +166,7 @@ int mirror_check(struct kc *k, const struct cli *c)
 			       JSON_INDENT(2));
 	} else {
 		mirror_print_check(c, result);
-		print_verdict(&response, is_ready);
+		print_verdict(&response, unconfirmed);
 	}
 	json_decref(result);
 	return is_ready ? CLI_OK : CLI_FAILED;

@@ -213,6 +213,8 @@ static void list_acls(struct task *t)
 		inventory_add_not_carried(t, ITEM_ACL, STR(""), "The source has more than %d ACLs, so they are neither "
 								"compared nor copied.",
 					  ENTRIES_MAX);
+		if (t->definition->stored.copies_access)
+			inventory_note_harm(t);
 		return;
 	}
 	t->access->acls.creations = task_alloc(t, n, sizeof(acl_entry));
@@ -412,6 +414,14 @@ static void list_known(struct task *t)
 		add_known(t, task_text(t, "user %.*s", SHOWN(here->users->results[i].user)));
 }
 
+static bool has_deny(const struct access *a)
+{
+	for (int32_t i = 0; i < a->acls.creations_n; i++)
+		if (a->acls.creations[i].permission_type == ACL_DENY)
+			return true;
+	return false;
+}
+
 static void check_acls(struct task *t, bool are_stored)
 {
 	const struct access *a = t->access;
@@ -420,6 +430,9 @@ static void check_acls(struct task *t, bool are_stored)
 		inventory_add_not_carried(t, ITEM_ACL, STR(""),
 					  "The source has ACLs, but this cluster does not enforce "
 					  "ACLs.");
+		/* Who has asked for the source's ACLs must not get topics that anybody can write. */
+		if (t->definition->stored.copies_access || has_deny(a))
+			inventory_note_harm(t);
 		return;
 	}
 	for (int32_t i = 0; a->here.acls && i < a->here.acls->resources_n; i++)
@@ -428,12 +441,15 @@ static void check_acls(struct task *t, bool are_stored)
 		const acl_entry *acl = &a->acls.creations[i];
 		struct str text = describe_acl(t, acl);
 
-		if (are_stored || is_here(t, acl))
+		if (are_stored || is_here(t, acl)) {
 			inventory_add_copied(t, ITEM_ACL, acl->principal, text);
-		else
-			inventory_add_not_carried(t, ITEM_ACL, acl->principal, "%s is not here. Add it, or use "
-									       "--copy-access.",
-						  text.p);
+			continue;
+		}
+		inventory_add_not_carried(t, ITEM_ACL, acl->principal, "%s is not here. Add it, or use --copy-access.",
+					  text.p);
+		/* A missing Allow shows as a refusal, and can be added later. A missing Deny lets someone in. */
+		if (acl->permission_type == ACL_DENY)
+			inventory_note_harm(t);
 	}
 }
 

@@ -108,7 +108,7 @@ static int32_t count_unconfirmed(struct task *t)
 
 	if (!r->needs_all_carried_over || r->force || check_finds_loss(t))
 		return 0;
-	return inventory_count_not_carried(t);
+	return inventory_count_harmful(t);
 }
 
 /* A request that is repeated changes nothing, since each change of the definition starts the manager's work anew. */
@@ -126,7 +126,7 @@ static void begin_promotion(struct task *t)
 	else if (!r->force && next.is_paused && advances)
 		task_fail(t, KAFKA_INVALID_REQUEST, "The mirror is paused. Resume it first.");
 	else if (advances && count_unconfirmed(t) > 0)
-		task_fail(t, KAFKA_POLICY_VIOLATION, "Some of what the source has is not carried over.");
+		task_fail(t, KAFKA_POLICY_VIOLATION, "A topic, a group's offsets or a limit of access is not carried over.");
 	if (t->error != KAFKA_NONE || !advances)
 		return;
 	if (t->chooses_all && next.state < wanted)

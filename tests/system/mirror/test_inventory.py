@@ -52,7 +52,7 @@ def items_by_fate(mirror):
     return fates
 
 
-def test_each_item_has_a_fate_and_a_promotion_needs_a_confirmation_for_what_is_not_carried_over(source, target):
+def test_each_item_has_a_fate_and_a_promotion_needs_a_confirmation_for_a_topic_that_is_missing(source, target):
     for topic in "orders", "scratch", "taken", CONNECT_OFFSETS, "__amazon_msk_canary":
         source.create_topic(topic)
         fill(source, topic, [b"1", b"2"])
@@ -84,8 +84,10 @@ def test_each_item_has_a_fate_and_a_promotion_needs_a_confirmation_for_what_is_n
             ("topic_setting", "orders"), ("broker_setting", "log.retention.ms"),
             ("broker_setting", "offsets.retention.minutes")} <= fates["copied"]
     assert not any(("topic", "__amazon_msk_canary") in items for items in fates.values())
-    printed = mirror.command("check").stdout
-    assert "7 items are not carried over" in printed and "flush.messages=7 is not copied" in printed
+    checked = mirror.command("check", check=False)
+    printed = checked.stdout
+    assert (checked.returncode, mirror.json("check", "--accept-not-carried-over")["ready"]) == (1, True)
+    assert "1 item that is not carried over" in printed and "flush.messages=7 is not copied" in printed
     assert printed.splitlines()[0] in (Path(__file__).parents[3] / "docs/migration.md").read_text()
 
     refused = mirror.command("promote", check=False)
@@ -126,6 +128,6 @@ def test_a_group_keeps_its_dead_letters_and_they_wait_for_the_promotion(source, 
     assert list(member.fetch()) == [0] and member.acknowledge((0, 0, REJECT)) == 0
     assert "dlq.work is a mirror" in health.wait_for_problem(target, "dead_letters_blocked")["message"]
     assert member.progress() == (0, 1)
-    mirror.command("promote", "--accept-not-carried-over")
+    assert mirror.json("check")["ready"] and "auto.create.topics.enable" in mirror.command("promote").stderr
     wait_for("the record is archived", lambda: member.progress() == (1, 0), 60)
     assert [letter["value"] for letter in read_letters(target, "dlq.work")] == ["poison"]

@@ -32,7 +32,6 @@ from .mirrors import (
 )
 
 VALUES = [b"%d" % i for i in range(10)]
-ACCEPT = "--accept-not-carried-over"        # the brokers of the source have another default retention
 
 
 @pytest.fixture(scope="module")
@@ -75,7 +74,7 @@ def test_records_are_copied_and_the_topic_is_writable_only_after_its_promotion(s
     assert grown["error_code"] == POLICY_VIOLATION and "read-only" in grown["error_message"]
 
     fill(source, topic, [b"last"])
-    mirror.command("promote", ACCEPT)
+    mirror.command("promote")
     # The first producer of a cluster, as the source's were: its batches must not be taken for their retries.
     fill(target, topic, VALUES, **{"enable.idempotence": True})
     assert [value for _, _, value in read_committed(target, topic)][14:] == [b"last", *VALUES]
@@ -118,7 +117,7 @@ def test_offsets_are_copied_without_the_epoch_and_fit_the_log(source, target, mi
     assert committed(target, "not-selected", topic)["committed_offset"] == -1
     assert list_offset(target, emptied, LATEST) == 10
     commit(source, f"{topic}-lags", topic, 1)
-    mirror.command("promote", ACCEPT)
+    mirror.command("promote")
     assert committed(target, f"{topic}-lags", topic)["committed_offset"] == 1
 
 
@@ -137,7 +136,7 @@ def test_a_group_that_has_moved_is_not_rewound(source, target, mirror):
     commit(target, assigned, topic, 7)
     for group in (member, assigned):
         commit(source, group, topic, 5)
-    mirror.command("promote", topic, ACCEPT)
+    mirror.command("promote", topic)
     assert [committed(target, group, topic)["committed_offset"] for group in (member, assigned)] == [2, 7]
     wait_for("they are shown as moved", lambda: [g["state"] for g in mirror.describe()["groups"]] == ["moved"] * 2)
 

@@ -137,6 +137,10 @@ def test_all_access_is_checked_and_on_request_granted_at_the_promotion(source, t
 
     found = [(f["kind"], f["name"]) for f in mirror.json("check")["findings"]]
     assert found.count(("acl", "User:app")) == 3 and {("acl", "User:*"), ("quota", "app"), ("user", name)} <= set(found)
+    source.moldau("acls", "add", "--deny-principal", "User:spy", "--operation", "Read", "--group", name)
+    for verb in "check", "promote":
+        refused = mirror.command(verb, check=False)
+        assert refused.returncode == 1 and "--accept-not-carried-over" in refused.stdout + refused.stderr, refused
     mirror.command("alter", "--copy-access")
     assert mirror.json("alter", "--exclude-topics", "other")["copy_access"]
     assert ("acl", "User:app") not in [(f["kind"], f["name"]) for f in mirror.json("check")["findings"]]

@@ -33,6 +33,7 @@ struct inventory {
 	item listed[FATES][ITEMS_OF_FATE_MAX];
 	int32_t listed_n[FATES];
 	int32_t counts[ITEM_KINDS][FATES];
+	int32_t harmful;
 };
 
 static struct inventory *inventory_of(struct task *t)
@@ -85,21 +86,26 @@ void inventory_add_not_carried(struct task *t, enum item_kind kind, struct str n
 	va_end(arguments);
 	add_item(t, kind, FATE_NOT_CARRIED, name, str_of(text));
 	check_add(t, kinds[kind].finding, name, "%s", text);
+	if (kind == ITEM_TOPIC || kind == ITEM_GROUP)
+		inventory_note_harm(t);
 }
 
-int32_t inventory_count_not_carried(struct task *t)
+void inventory_note_harm(struct task *t)
 {
-	int32_t n = 0;
+	if (t->check.is_running)
+		inventory_of(t)->harmful++;
+}
 
-	for (enum item_kind kind = 0; kind < ITEM_KINDS && t->check.inventory; kind++)
-		n += t->check.inventory->counts[kind][FATE_NOT_CARRIED];
-	return n;
+int32_t inventory_count_harmful(struct task *t)
+{
+	return t->check.inventory ? t->check.inventory->harmful : 0;
 }
 
 void inventory_describe(struct task *t, bool with_items, struct check_mirror_response *ret)
 {
 	const struct inventory *inventory = inventory_of(t);
 
+	ret->harmful = inventory->harmful;
 	ret->totals = task_alloc(t, ITEM_KINDS, sizeof *ret->totals);
 	for (enum item_kind kind = 0; kind < ITEM_KINDS; kind++)
 		ret->totals[ret->totals_n++] = (struct check_mirror_response_total){

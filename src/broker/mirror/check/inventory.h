@@ -2,8 +2,9 @@
  * inventory.h - all that the source's API shows, and what a move makes of each item.
  *
  * A check that reported only on what the mirror tries to copy would be silent about all that the mirror does not know.
- * So the steps here begin from what the source lists. An item that is not carried over is also a finding, and a
- * promotion needs a confirmation for it.
+ * So the steps here begin from what the source lists. An item that is not carried over is also a finding. A promotion
+ * needs a confirmation only where records, positions or rights would come to harm, since a failover must not stop over
+ * a setting.
  */
 #ifndef BROKER_MIRROR_CHECK_INVENTORY_H
 #define BROKER_MIRROR_CHECK_INVENTORY_H
@@ -27,7 +28,7 @@ enum item_kind {
 	ITEM_KINDS,
 };
 
-/* ---- inventory.c. Outside a check, the first three do nothing. ---- */
+/* ---- inventory.c. Outside a check, the first four do nothing. ---- */
 
 /* It is here, or will be with the promotion. */
 void inventory_add_copied(struct task *t, enum item_kind kind, struct str name, struct str detail);
@@ -36,7 +37,9 @@ void inventory_add_left_out(struct task *t, enum item_kind kind, struct str name
 /* The text says what to do. */
 void inventory_add_not_carried(struct task *t, enum item_kind kind, struct str name, const char *format, ...)
 	__attribute__((format(printf, 4, 5)));
-int32_t inventory_count_not_carried(struct task *t);
+/* For the item that was just added as not carried over. A topic or a group always is harmful. */
+void inventory_note_harm(struct task *t);
+int32_t inventory_count_harmful(struct task *t);
 void inventory_describe(struct task *t, bool with_items, struct check_mirror_response *ret);
 
 /* ---- settings.c: steps, in this order ---- */
