@@ -17,6 +17,18 @@ static int32_t rank_in_rack(const struct meta *m, const struct meta_broker *b)
 	return n;
 }
 
+/* The racks come in the same order in each round. Otherwise some brokers would get far more followers than others. */
+static int32_t add_round(struct control *x, const int32_t *rank, int32_t round, int32_t n)
+{
+	const struct meta *m = x->m;
+
+	for (uint32_t first = 0; first < m->brokers_n; first++)
+		for (uint32_t i = first; rank[first] == 0 && i < m->brokers_n; i++)
+			if (rank[i] == round && str_eq(rack_of(&m->brokers[i]), rack_of(&m->brokers[first])))
+				x->order[n++] = &m->brokers[i];
+	return n;
+}
+
 /* The first eligible broker of each rack, then the second of each, and so on; then those that are down. */
 static void order_brokers(struct control *x)
 {
@@ -30,9 +42,7 @@ static void order_brokers(struct control *x)
 		x->eligible += rank[i] >= 0;
 	}
 	for (int32_t r = 0; n < x->eligible; r++)
-		for (uint32_t i = 0; i < m->brokers_n; i++)
-			if (rank[i] == r)
-				x->order[n++] = &m->brokers[i];
+		n = add_round(x, rank, r, n);
 	for (uint32_t i = 0; i < m->brokers_n && x->eligible > 0; i++)
 		if (rank[i] < 0 && m->brokers[i].state.present)
 			x->order[n++] = &m->brokers[i];

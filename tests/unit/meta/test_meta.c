@@ -124,6 +124,29 @@ Test(meta, min_isr_follows_the_replicas)
 	close_bed(&b);
 }
 
+Test(meta, placement_is_even_whatever_the_order_of_the_racks)
+{
+	static const char *const racks[] = { "a", "b", "c", "b", "a", "c" };
+	struct meta_ids ids;
+	struct bed b;
+
+	open_bed(&b, 0);
+	for (int id = 1; id <= 6; id++)
+		broker(&b, id, racks[id - 1]);
+	for (uint32_t start = 0; start < 6; start++) {
+		int replicas[7] = { 0 };
+
+		for (int p = 0; p < 18; p++) {
+			cr_assert(control_place(ask(&b, 7), p, 3, start, &ids));
+			for (int i = 0; i < 3; i++)
+				replicas[ids.v[i]]++;
+		}
+		for (int id = 1; id <= 6; id++)
+			cr_assert_eq(replicas[id], 9, "broker %d", id);
+	}
+	close_bed(&b);
+}
+
 Test(meta, placement_spreads_over_racks)
 {
 	struct bed b;
