@@ -51,6 +51,11 @@ static void finish_join(struct shard *s, struct group_call *c, void *context)
 	});
 }
 
+static void join_classic_group(struct shard *s, struct group_call *c, void *op)
+{
+	classic_join(s, c, op);
+}
+
 static void join_consumer_group(struct shard *s, struct group_call *c, void *context)
 {
 	struct join_op *op = context;
@@ -75,6 +80,9 @@ static void join_consumer_group(struct shard *s, struct group_call *c, void *con
 	} else if (consumer_update_member(s, c, op->group, op->member, &metadata, op->reason) ||
 		   consumer_update_targets(g, c)) {
 		write_resume(s, c, op, join_consumer_group);
+	} else if (holder && consumer_downgrade(g, NULL, 0)) {
+		/* A static member never leaves. So the group would otherwise go on ignoring its members' assignor. */
+		write_resume(s, c, op, join_classic_group);
 	} else {
 		consumer_reconcile(m, &owned);
 		write_resume(s, c, op, finish_join);
@@ -98,11 +106,6 @@ static int16_t check_join(const struct group *g, const struct join_op *op)
 	if (!supported || !str_is(op->protocol_type, "consumer") || !(conf->may_upgrade || conf->may_downgrade))
 		return GE_INCONSISTENT_PROTOCOL;
 	return GE_NONE;
-}
-
-static void join_classic_group(struct shard *s, struct group_call *c, void *op)
-{
-	classic_join(s, c, op);
 }
 
 /* A copy of the operation that lasts across writes, with a member id. NULL: the arena is full. */
