@@ -34,7 +34,7 @@ static bool has_finding(const struct lag_verdict *verdict, enum group_finding ki
 	if (kind == FINDING_NEAR_RETENTION)
 		return verdict->risk != RISK_NONE;
 	if (kind == FINDING_STUCK)
-		return verdict->status == LAG_STUCK;
+		return verdict->status == LAG_STUCK || verdict->has_lost_consumer;
 	return verdict->status == (kind == FINDING_BLOCKED ? LAG_BLOCKED : LAG_FALLING_BEHIND);
 }
 
@@ -137,6 +137,10 @@ static const char *tell_stuck(struct text *out, const struct tally *tally)
 	text_add(out, " for ");
 	wording_duration(out, tally->verdict.still_ms);
 	add_owner(out, &tally->worst);
+	if (tally->verdict.has_lost_consumer) {
+		text_add(out, ", and its consumer has hung, died or keeps failing");
+		return "See the consumer's log, and start it again. The group's rebalances say how it has left.";
+	}
 	return "See the consumer's log. If it cannot process that record, correct the consumer, or stop the group's "
 	       "consumers and skip the record.";
 }
@@ -290,7 +294,8 @@ static reported_finding report_finding(struct reporter *r, enum group_finding ki
 
 	finding.is_warning = tally->warnings > 0;
 	finding.partition = tally->worst.key.partition;
-	if (kind == FINDING_STUCK)
+	/* Nothing shows that a lost consumer has failed on the record, so no command to skip it is offered. */
+	if (kind == FINDING_STUCK && !tally->verdict.has_lost_consumer)
 		finding.record_offset = tally->verdict.next;
 	if (kind == FINDING_BLOCKED)
 		add_transactional_id(r, &tally->worst.ends->transaction, &finding);

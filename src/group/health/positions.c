@@ -104,16 +104,43 @@ static bool has_commits_from_outside(const struct positions *all, const struct g
 	       o->committed_ms > all->watch->wall_ms - all->watch->window_ms;
 }
 
+/* A job that has moved on to another topic still commits there. */
+static bool is_deserted(const struct positions *all)
+{
+	int64_t recent_ms = all->watch->wall_ms - all->watch->window_ms / 2;
+
+	if (!group_is_empty(all->g))
+		return false;
+	for (struct smap_node *node = NULL; (node = smap_each(&all->g->topics, node)) != NULL;) {
+		const struct omap *offsets = &SMAP_OF(node, struct gtopic, by_name)->offsets;
+		struct omap_at at = { 0 };
+
+		for (const struct goffset *o; (o = omap_each(offsets, &at)) != NULL;)
+			if (o->committed_ms > recent_ms)
+				return false;
+	}
+	return true;
+}
+
 void positions_find_consumer(struct positions *all, struct position *position)
 {
-	if (!all->owners)
+	const struct lag_progress *progress = position->offset->progress;
+
+	if (!all->owners) {
 		read_assignments(all);
+		all->is_deserted = is_deserted(all);
+	}
 	const struct set_partition *owned =
 		partition_set_find(&all->owned, &(struct set_partition){ all->topic_id, position->key.partition, 0 });
 
 	position->owner = owned ? &all->owners[owned->epoch] : NULL;
 	position->input.has_owner = owned != NULL;
 	position->input.has_consumer = owned || has_commits_from_outside(all, position->offset);
+	position->input.is_deserted = all->is_deserted;
+	if (!all->is_deserted || !progress)
+		return;
+	position->input.has_failed = rebalances_end_in_failure(all->g, all->watch->window_ms);
+	position->input.endings = rebalances_count_endings(all->g, progress->moved_ms);
 }
 
 void positions_close(struct positions *all)

@@ -29,6 +29,7 @@ struct positions {
 	struct gtopic *topic;		/* the current one */
 	struct uuid topic_id;
 	struct omap_at at;
+	bool is_deserted;		/* as in struct lag_input; known with the owners */
 	struct position_owner *owners;	/* NULL until one is looked for */
 	struct partition_set owned;	/* the epoch of each is the index of its owner */
 };

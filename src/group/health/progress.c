@@ -4,6 +4,8 @@
 #define TREND_MARGIN 0.05		/* rates that differ by less are the same */
 #define RISK_PERCENT 80			/* of the retention */
 #define FAILED_PROBES_MAX 3
+#define FRUITLESS_RUNS 3		/* of a consumer that is restarted again and again */
+#define LOST_ROUNDS 7			/* with those that it takes to see a lag, less than a window */
 
 bool lag_is_behind(const struct lag_input *in)
 {
@@ -140,6 +142,17 @@ static enum lag_status judge_trend(const struct lag_progress *p, const struct la
 	return is_slower && is_later && v->still_ms < in->window_ms ? LAG_FALLING_BEHIND : LAG_BEHIND;
 }
 
+/* A job that has read everything and ended in order looks the same by its offsets, and must raise nothing. */
+static bool has_lost_consumer(const struct lag_progress *p, const struct lag_input *in)
+{
+	int64_t round_ms = in->window_ms / LAG_ROUNDS_IN_WINDOW;
+
+	if (!in->is_deserted || !p->has_record || in->now_ms - p->moved_ms < LOST_ROUNDS * round_ms)
+		return false;
+	/* Most clients do not say that they leave because they hang. But they have held a record without a commit. */
+	return in->has_failed || p->held_for_ms >= 2 * round_ms || in->endings >= FRUITLESS_RUNS;
+}
+
 static enum lag_status judge_behind(const struct lag_progress *p, const struct lag_input *in, struct lag_verdict *v)
 {
 	const struct log_ends *ends = in->ends;
@@ -149,8 +162,10 @@ static enum lag_status judge_behind(const struct lag_progress *p, const struct l
 	/* It stays stuck while a consumer that crashes on the record is being restarted. */
 	if (is_still && p->has_record && p->held_for_ms >= in->window_ms && in->now_ms - p->held_ms < in->window_ms)
 		return LAG_STUCK;
-	if (!in->has_consumer)
+	if (!in->has_consumer) {
+		v->has_lost_consumer = is_still && has_lost_consumer(p, in);
 		return LAG_NO_CONSUMER;
+	}
 	if (is_still && awaits_transaction(p, ends))
 		return in->now_ms - ends->transaction.began_ms >= in->window_ms / 2 ? LAG_BLOCKED : LAG_BEHIND;
 	return judge_trend(p, in, v);

@@ -45,6 +45,9 @@ struct lag_input {
 	int64_t offset, committed_ms;	/* as they are now; the second is only compared with itself */
 	bool has_owner;			/* a member has the partition */
 	bool has_consumer;		/* that, or somebody commits without being a member */
+	bool is_deserted;		/* the group has no member, and nobody has committed for half a window */
+	bool has_failed;		/* its last member has hung or died */
+	int32_t endings;		/* how often it has lost its last member since the offset has moved */
 	int64_t now_ms, window_ms;
 };
 
@@ -57,6 +60,7 @@ enum lag_risk {
 
 struct lag_verdict {
 	enum lag_status status;
+	bool has_lost_consumer;		/* LAG_NO_CONSUMER, and not by an orderly end */
 	int64_t next, lag;		/* without what is known not to be delivered */
 	int64_t lag_ms, catch_up_ms;	/* -1: not known */
 	int64_t still_ms;		/* for how long the offset has not moved while records waited */

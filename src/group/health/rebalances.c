@@ -268,6 +268,24 @@ static bool is_involuntary(const struct rebalance *r)
 	       r->event.cause == REBALANCE_SESSION_TIMEOUT || r->event.cause == REBALANCE_TIMEOUT;
 }
 
+bool rebalances_end_in_failure(const struct group *g, int64_t window_ms)
+{
+	const struct rebalance *r = g->history.latest;
+
+	if (!r || !r->was_last_member || !is_involuntary(r))
+		return false;
+	return r->event.cause == REBALANCE_POLL_INTERVAL || stayed_for(r, window_ms);
+}
+
+int32_t rebalances_count_endings(const struct group *g, int64_t since_ms)
+{
+	int32_t n = 0;
+
+	for (const struct rebalance *r = g->history.latest; r && r->mono_ms >= since_ms; r = r->earlier)
+		n += r->was_last_member;
+	return n;
+}
+
 static void find_culprit(const struct rebalance *const *departures, int32_t n, struct rebalance_churn *churn)
 {
 	for (int32_t i = 0; i < n; i++) {

@@ -81,6 +81,10 @@ struct rebalance_churn {
 
 /* Whether members keep dropping out of the group and coming back. window_ms is group.stall.warning.ms. */
 struct rebalance_churn rebalances_judge(const struct group *g, int64_t now_ms, int64_t window_ms);
+/* Whether the last member has hung, or has died after running for a window. A short job may end without leaving. */
+bool rebalances_end_in_failure(const struct group *g, int64_t window_ms);
+/* How often the group has lost its last member since then. */
+int32_t rebalances_count_endings(const struct group *g, int64_t since_ms);
 /* What to do about such a cause. */
 const char *rebalance_advice(enum rebalance_cause cause);
 

@@ -156,6 +156,30 @@ Test(lag, a_consumer_that_crashes_on_a_record_stays_stuck_between_its_restarts)
 	cr_assert_eq(run(10, 10, 0).status, LAG_NO_CONSUMER);
 }
 
+static bool is_named_after_leaving(int rounds_held, bool has_failed, int32_t endings)
+{
+	begin_partition();
+	run(3, 10, 10);
+	run(rounds_held, 10, 0);
+	set_consumer(false);
+	w.in.is_deserted = true;
+	w.in.has_failed = has_failed;
+	w.in.endings = endings;
+	cr_assert_not(run(1, 10, 0).has_lost_consumer);
+	return run(LAG_ROUNDS_IN_WINDOW - 1 - rounds_held, 10, 0).has_lost_consumer;
+}
+
+Test(lag, a_consumer_that_hangs_dies_or_keeps_failing_is_named_within_a_window_and_an_orderly_end_is_not)
+{
+	cr_assert(is_named_after_leaving(5, false, 1), "it has hung for max.poll.interval.ms");
+	cr_assert(is_named_after_leaving(0, true, 1));
+	cr_assert(is_named_after_leaving(0, false, 3));
+	w.in.is_deserted = false;
+	cr_assert_not(verdict().has_lost_consumer, "the group reads another topic now");
+	cr_assert_not(is_named_after_leaving(1, false, 1));
+	cr_assert_not(run(10000, 10, 0).has_lost_consumer);
+}
+
 Test(lag, commits_of_the_same_offset_without_a_member_are_stuck)
 {
 	run(3, 10, 10);
