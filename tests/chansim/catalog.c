@@ -86,6 +86,7 @@ static void remove_snapshot(int64_t id)
 
 		if (get_number(snapshot, "snapshot-id") != id)
 			continue;
+		world.expired_ms = world.now_ms;
 		trace("the channel expires the snapshot of sequence %lld",
 		      (long long)get_number(snapshot, "sequence-number"));
 		if (catalog_find_progress(snapshot).len >= 0)

@@ -214,6 +214,9 @@ static bool is_orphan(const struct object *object, const json_t *referenced)
 	/* What a killed process or a loser leaves is for an engine to remove. These lists had a process to the end. */
 	if (world.processes_n > 1 || world.settings.resume_token || after_calm_ms < 100000 || after_calm_ms > 120000)
 		return false;
+	/* What it has just freed waits for the delay, and then for the next round of maintenance. */
+	if (world.now_ms - world.expired_ms <= world.settings.removal_delay_ms + 11 * world.settings.freshness_ms)
+		return false;
 	return strstr(object->url, "-0002-") && !json_object_get(referenced, object->url);
 }
 

@@ -175,6 +175,7 @@ struct world {
 	bool has_two_names;		/* the processes are channels of different names */
 	bool had_wrong_clock;
 	bool refuses_tags;		/* while the faults last */
+	int64_t expired_ms;		/* when the channel last did */
 	int64_t kept_n, kept_ms;	/* the table's policy for snapshots; 0: it has none */
 	int64_t cure_ms;		/* from then on, some of the poison can be converted; 0: never */
 	json_t *committed_files;	/* all files that a snapshot has ever had, as keys */
