@@ -55,6 +55,8 @@ struct destination_calls {
 	 * channel's too, so load again. May be NULL.
 	 */
 	int (*inherit)(struct channel *ch, bool only_by_id);
+	/* After a load() that has found `replaced`, so that every later one does. */
+	void (*note_replacement)(struct channel *ch, const struct progress *last);
 	/* After that: makes the table, or checks the bucket. E_CONFLICT: load again. */
 	int (*prepare)(struct channel *ch);
 	/* Before a start at a group's offsets: whether the destination has all that they cover. May be NULL. */

@@ -4,6 +4,7 @@
 #include "auth/json.h"
 #include "base/assert.h"
 #include "base/mutant.h"
+#include "base/utf8.h"
 #include "channel/channel_in.h"
 #include "channel/letters.h"
 
@@ -83,14 +84,18 @@ static bool may_add_type_column(const struct channel *ch)
 	return ch->rows.lacks_type_column && rows_may_evolve(ch);
 }
 
-static bool has_several_types(struct rows *rows, const struct decoding *values, size_t n)
+/* The first type is part of the progress, since the second may come after a restart. */
+static bool has_several_types(struct progress *progress, const struct decoding *values, size_t n)
 {
+	char type[sizeof progress->first_type];
+
 	for (const struct decoding *d = values; d < values + n; d++) {
 		if (d->row.len < 0 || !d->type || !d->type[0])
 			continue;
-		if (!rows->first_type)
-			rows->first_type = mem_strdup(d->type, strlen(d->type));
-		if (d->is_alternative || strcmp(d->type, rows->first_type) != 0)
+		type[utf8_copy_valid(str_of(d->type), sizeof type - 1, type)] = 0;
+		if (!progress->first_type[0])
+			memcpy(progress->first_type, type, strlen(type) + 1);
+		if (d->is_alternative || strcmp(type, progress->first_type) != 0)
 			return true;
 	}
 	return false;
@@ -190,7 +195,7 @@ static int add_values(struct group *g)
 		return OK;
 	}
 	must(decoded > 0 && decoded <= values_n);
-	if (may_add_type_column(ch) && has_several_types(&ch->rows, values, decoded)) {
+	if (may_add_type_column(ch) && has_several_types(&ch->next, values, decoded)) {
 		wanted = (struct table_columns){ json_array(), ch->rows.last_id };
 		rows_add_type_column(&wanted);
 		return evolve_columns(ch, &wanted);

@@ -164,10 +164,14 @@ void files_locate_letters(const struct channel *ch, char ret[OBJECT_URL_BYTES])
 		(void)snprintf(ret, OBJECT_URL_BYTES, "%s/_dead_letters", ch->destination->location);
 }
 
+/* No table has it. A query of the letters' tag would otherwise show a letter as the value of a column. */
+#define LETTER_FIELD_ID 2147483000
+
 /* Replaces the lines by a Parquet file that has them in its only column. */
 static void wrap_letters(struct buf *letters)
 {
-	json_t *columns = json_pack("[{si ss sb ss}]", "id", 1, "name", "letter", "required", true, "type", "string");
+	json_t *columns = json_pack("[{si ss sb ss}]", "id", LETTER_FIELD_ID, "name", "letter", "required", true,
+				    "type", "string");
 	char why[PARQUET_WHY_BYTES];
 	struct parquet_schema *schema = parquet_schema_new(columns, PARQUET_ZSTD, why);
 	struct parquet_writer *writer = parquet_writer_new(schema);

@@ -44,7 +44,9 @@ void progress_write(const struct progress *progress, struct buf *out)
 							   (json_int_t)p->checksum, p->epoch));
 	}
 	uuid_text(&progress->topic_id, topic_id);
-	int format = progress->redelivered > 0 || progress->redelivery[0] ? PROGRESS_FORMAT : FIRST_FORMAT;
+	bool is_of_table = progress->topic[0] != 0;
+	int format = is_of_table || progress->redelivered > 0 || progress->redelivery[0] ? PROGRESS_FORMAT
+											 : FIRST_FORMAT;
 	json_t *j = json_pack("{si ss ss ss so}", "format", format, "series", progress->series, "delivery",
 			      progress->delivery, "topic_id", topic_id, "offsets", positions);
 
@@ -55,6 +57,10 @@ void progress_write(const struct progress *progress, struct buf *out)
 		if (value > 0)
 			json_object_set_new(j, numbers[i].name, json_integer(value));
 	}
+	if (is_of_table)
+		json_object_set_new(j, "topic", json_string(progress->topic));
+	if (is_of_table && progress->first_type[0])
+		json_object_set_new(j, "first_type", json_string(progress->first_type));
 	if (progress->last_gap[0])
 		json_object_set_new(j, "last_gap", json_string(progress->last_gap));
 	if (progress->redelivery[0])
@@ -156,6 +162,10 @@ static bool read_members(json_t *j, struct progress *ret)
 	if (!read_text(j, "redelivery", ret->redelivery, sizeof ret->redelivery))
 		return false;
 	if (!read_text(j, "redelivery_refusal", ret->redelivery_refusal, sizeof ret->redelivery_refusal))
+		return false;
+	if (!read_text(j, "topic", ret->topic, sizeof ret->topic))
+		return false;
+	if (!read_text(j, "first_type", ret->first_type, sizeof ret->first_type))
 		return false;
 	if (columns && !json_is_array(columns))
 		return false;

@@ -2,8 +2,9 @@
  * progress.h - what a channel stores with its data in each commit (CHANNEL-1). No system calls.
  *
  * Its stored form is one line of JSON. Channel progress 2 adds to format 1 the members about dead letters that were
- * delivered later, and two short forms for Iceberg: the summary, which only identifies a commit, and the link, which
- * names the channel whose progress this one continues. A whole progress without the new members is written as format 1.
+ * delivered later, the names of the topic and of its first type, and two short forms for Iceberg: the summary, which
+ * only identifies a commit, and the link, which names the channel whose progress this one continues. A table always
+ * gets format 2, so that the maintenance of release 0.6.0 stays away. Objects get format 1 until they need more.
  */
 #ifndef CHANNEL_PROGRESS_H
 #define CHANNEL_PROGRESS_H
@@ -16,6 +17,7 @@
 #define PROGRESS_PARTITIONS_MAX 1000000
 #define PROGRESS_GAP_BYTES 200
 #define PROGRESS_TOKEN_BYTES 65
+#define PROGRESS_NAME_BYTES 256
 #define NO_CHECKSUM (-1)
 
 /*
@@ -48,7 +50,10 @@ struct progress {			/* starts zeroed */
 	char redelivery_refusal[PROGRESS_GAP_BYTES];	/* why that one has delivered nothing, or "" */
 
 	struct table_columns columns;		/* only of Parquet in S3, which has no catalog; fields may be NULL */
-	int64_t snapshot_id, snapshot_sequence;	/* only in Iceberg: of the commit */
+	/* Only in Iceberg: */
+	int64_t snapshot_id, snapshot_sequence;	/* of the commit */
+	char topic[PROGRESS_NAME_BYTES];	/* "" in format 1 */
+	char first_type[PROGRESS_NAME_BYTES];	/* of a value, while the table has no column for types; or "" */
 };
 
 static inline struct position position_at(int64_t offset, int32_t epoch)

@@ -37,7 +37,6 @@ void rows_release(struct rows *rows)
 	json_decref(rows->columns);
 	buf_release(&rows->row);
 	buf_release(&rows->absent_values);
-	mem_free(rows->first_type);
 	mem_free(rows->decodings);
 	mem_free(rows->key_decodings);
 	mem_free(rows->keys);

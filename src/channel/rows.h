@@ -25,7 +25,6 @@ struct rows {
 	/* These own columns are added when a record needs them. They follow the other own ones. */
 	bool has_type_column, lacks_type_column;	/* neither, if a column of values has its name */
 	json_t *key_column;		/* borrowed from `columns`; may be NULL */
-	char *first_type;		/* of the values that this process has seen; may be NULL */
 	int32_t last_id;		/* as in struct table_columns */
 	ptrdiff_t time_column;		/* the index of the one that partitions the table; -1: none does */
 	int64_t period_ms;		/* this and the next: what the key template of an S3 channel tells apart */

@@ -131,6 +131,10 @@ static int suspend_for_loss(struct channel *ch, const struct stored *stored, con
 
 	(void)snprintf(ch->status.resume_token, sizeof ch->status.resume_token, "%s", token);
 	if (stored->replaced.number > 0)
+		ch->destination->calls->note_replacement(ch, &stored->replaced);
+	if (stored->replaced.number > 0 && stored->rows_before < 0)
+		return status_refuse(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_REPLACED, "the table was replaced");
+	if (stored->replaced.number > 0)
 		return status_refuse(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_REPLACED,
 				     "the table was replaced. It has %lld rows, and had %lld at the channel's last "
 				     "commit",
@@ -144,7 +148,7 @@ static int suspend_for_rows(struct channel *ch, const struct stored *stored)
 {
 	(void)snprintf(ch->status.resume_token, sizeof ch->status.resume_token, "%s", stored->doubt_token);
 	return status_refuse(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_HAS_ROWS,
-			     "the table has rows of Kafka Connect, or of a channel whose progress it lacks. The "
+			     "the table has rows of Kafka Connect, or of a channel that this one cannot continue. The "
 			     "earliest records of %s may be among them",
 			     ch->settings->topic);
 }

@@ -180,6 +180,9 @@ static void resume(const json_t *status)
 	bool has_lost_table = world.was_dropped || world.was_replaced;
 	struct str token = json_member_str(status, "resume_token");
 
+	/* The other name is suspended too, and this one continues its progress when that one is resumed. */
+	if (has_problem(status, "destination_has_rows") && world.history != HISTORY_KEPT)
+		return;
 	/* Another process may have made the table since this one has looked. It looks again by itself. */
 	if (lacks_table && !has_lost_table && !is_calm())
 		return;

@@ -50,6 +50,7 @@ static json_t *format_progress(struct channel *ch, const struct snapshot_identit
 {
 	struct buf text;
 
+	(void)snprintf(ch->next.topic, sizeof ch->next.topic, "%s", ch->settings->topic);
 	ch->next.snapshot_id = snapshot->id;
 	ch->next.snapshot_sequence = snapshot->sequence;
 	buf_init(&text, PROGRESS_BYTES_MAX);

@@ -198,7 +198,7 @@ static int find_first_offsets(struct scan *scan, const json_t *positions)
 	return err;
 }
 
-static int check_control_topic(struct channel *ch, const json_t *positions)
+static int check_control_topic(struct channel *ch, const json_t *positions, bool has_sink)
 {
 	const struct channel_settings *settings = ch->settings;
 	struct scan scan = { .ch = ch };
@@ -216,14 +216,16 @@ static int check_control_topic(struct channel *ch, const json_t *positions)
 	buf_release(&scan.table);
 	mem_free(scan.offsets);
 	memcpy(why, ch->why, sizeof why);
+	if (!has_sink && (err == E_NOENT || err == E_PERM))
+		return OK;
 	if (err != OK)
 		return status_refuse(ch, CONCERN_START, CHANNEL_START_DELAYED,
 				     "the sink's control topic %s cannot be read: %.250s", settings->control_topic,
 				     why);
 	if (scan.has_found)
 		return status_refuse(ch, CONCERN_START, CHANNEL_START_DELAYED,
-				     "the sink has written files that it has not committed to the table. Let it run "
-				     "for one more commit, and stop it again");
+				     "the sink has written files that it has not committed to the table, or its snapshots "
+				     "have expired. Let it run for one more commit, and stop it again");
 	return OK;
 }
 
@@ -238,8 +240,9 @@ int table_check_sink(struct channel *ch)
 		err = status_refuse(ch, CONCERN_START, CHANNEL_START_DELAYED,
 				    "the sink's control topic is %s, and not %s. Name it in the channel's settings",
 				    other, ch->settings->control_topic);
-	else if (has_sink)
-		err = check_control_topic(ch, positions);
+	/* An engine may have expired the sink's snapshots. None of its files is then known to be in the table. */
+	else if (has_sink || str_has_prefix(str_of(ch->settings->start_group), STR("connect-")))
+		err = check_control_topic(ch, positions, has_sink);
 	json_decref(positions);
 	return err;
 }

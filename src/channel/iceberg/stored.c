@@ -14,7 +14,42 @@
 #include "channel/iceberg/metadata.h"
 #include "channel/iceberg/table.h"
 
+#define REPLACED_PREFIX "moldau.replaced."	/* and a delivery: the table was replaced after that one */
+#define REPLACED_KEY_BYTES (sizeof REPLACED_PREFIX + PROGRESS_ID_BYTES)
+
 /* ---- the channel's own ---- */
+
+static bool is_noted_as_replaced(const json_t *table, const struct progress *last, char ret_key[REPLACED_KEY_BYTES])
+{
+	(void)snprintf(ret_key, REPLACED_KEY_BYTES, REPLACED_PREFIX "%s", last->delivery);
+	return json_object_get(json_object_get(table, "properties"), ret_key) != NULL;
+}
+
+static int set_property(struct channel *ch, const char *key, json_t *value)
+{
+	struct table *table = table_of(ch);
+	json_t *metadata = NULL;
+
+	(void)snprintf(table->uuid, sizeof table->uuid, "%s", json_member_str(table->metadata, "table-uuid").p);
+	json_t *request = table_begin_request(ch, true);
+
+	table_add_update(request, json_pack("{ss s{so}}", "action", "set-properties", "updates", key, value));
+	int err = ch->ports.catalog->calls->commit(ch->ports.catalog, request, &metadata, ch->why);
+
+	json_decref(request);
+	json_decref(metadata);
+	return err;
+}
+
+/* Once an engine has expired the first snapshot of the new history, nothing else shows that it is a new one. */
+void table_note_replacement(struct channel *ch, const struct progress *last)
+{
+	char key[REPLACED_KEY_BYTES];
+
+	/* After a failure the suspended channel comes here again. */
+	if (!is_noted_as_replaced(table_of(ch)->metadata, last, key))
+		(void)set_property(ch, key, json_string("true"));
+}
 
 /* E_RANGE: the list has no progress, because an engine has written it anew. */
 static int read_from_list(struct channel *ch, const json_t *snapshot, struct progress *ret)
@@ -60,6 +95,10 @@ static int read_from_snapshot(struct channel *ch, const json_t *snapshot, struct
 /* Whether the table descends from the channel's last commit, although the snapshots between them have expired. */
 static bool descends_from(const json_t *table, const json_t *oldest, const struct progress *last)
 {
+	char key[REPLACED_KEY_BYTES];
+
+	if (is_noted_as_replaced(table, last, key))
+		return false;
 	/* It was rolled back to before the channel's first commit. */
 	if (metadata_get_number(oldest, "sequence-number", 0) <= last->snapshot_sequence)
 		return false;
@@ -77,8 +116,10 @@ static void note_lost_progress(const json_t *table, const json_t *oldest, const 
 
 	memcpy(ret->lost_series, last->series, sizeof ret->lost_series);
 	if (last->number > 0 && is_newer && ret->rows != 0) {
+		const json_t *snapshot = metadata_find_snapshot(table, last->snapshot_id);
+
 		progress_copy(&ret->replaced, last);
-		ret->rows_before = metadata_count_rows(metadata_find_snapshot(table, last->snapshot_id));
+		ret->rows_before = snapshot ? metadata_count_rows(snapshot) : -1;
 	}
 }
 
@@ -110,12 +151,41 @@ static int find_in_history(struct channel *ch, const json_t *table, const char *
 	return OK;
 }
 
+/* A mirror may put a prefix and a dot before a topic's name. */
+static bool may_be_copy_of(const char *topic, const char *original)
+{
+	size_t len = strlen(topic), original_len = strlen(original);
+
+	if (original_len == 0 || len < original_len || strcmp(topic + len - original_len, original) != 0)
+		return false;
+	return len == original_len || topic[len - original_len - 1] == '.';
+}
+
+/* A copy that lacks the last delivered records, as after a failover, cannot be recognized by them. */
+static bool has_progress_for_name(const json_t *table, const char *topic)
+{
+	json_t *names = metadata_list_channels(table);
+	char key[PROGRESS_KEY_BYTES], why[CHANNEL_WHY_BYTES];
+	bool is_found = false;
+
+	for (size_t i = 0; !is_found && i < json_array_size(names); i++) {
+		struct progress other;
+
+		metadata_make_key(json_string_value(json_array_get(names, i)), key);
+		if (progress_read(json_member_str(json_object_get(table, "properties"), key), &other, why))
+			is_found = may_be_copy_of(topic, other.topic) || may_be_copy_of(other.topic, topic);
+		progress_release(&other);
+	}
+	json_decref(names);
+	return is_found;
+}
+
 /* Rows of a channel that has left no progress, as in a copy of its table, or rows of Iceberg's sink connector. */
-static bool may_have_records(const json_t *table, const struct stored *stored)
+static bool may_have_records(const json_t *table, const char *topic, const struct stored *stored)
 {
 	if (stored->rows == 0 || stored->lost_series[0])
 		return false;
-	if (metadata_has_sink_commits(table))
+	if (metadata_has_sink_commits(table) || has_progress_for_name(table, topic))
 		return true;
 	return stored->channels_n == 0 && metadata_has_rows_with_column(table, ROWS_OFFSET_COLUMN);
 }
@@ -140,7 +210,7 @@ int table_find_progress(struct channel *ch, const json_t *metadata, struct store
 	int err = find_in_history(ch, metadata, key, &last, ret);
 
 	progress_release(&last);
-	if (err == OK && ret->progress.number == 0 && may_have_records(metadata, ret))
+	if (err == OK && ret->progress.number == 0 && may_have_records(metadata, ch->settings->topic, ret))
 		(void)snprintf(ret->doubt_token, sizeof ret->doubt_token, "%s",
 			       json_member_str(metadata, "table-uuid").p);
 	if (err != OK)
@@ -195,7 +265,6 @@ int table_inherit(struct channel *ch, bool only_by_id)
 {
 	struct table *table = table_of(ch);
 	char name[CHANNEL_NAME_MAX + 1], key[PROGRESS_KEY_BYTES];
-	json_t *metadata = NULL;
 
 	if (!table->metadata || mutant(IGNORES_OTHER_NAMES))
 		return OK;
@@ -203,15 +272,8 @@ int table_inherit(struct channel *ch, bool only_by_id)
 
 	if (err != OK || !name[0])
 		return err;
-	(void)snprintf(table->uuid, sizeof table->uuid, "%s", json_member_str(table->metadata, "table-uuid").p);
-	json_t *request = table_begin_request(ch, true);
-
 	metadata_make_key(ch->destination->progress_name, key);
-	table_add_update(request, json_pack("{ss s{so}}", "action", "set-properties", "updates", key,
-					    progress_format_link(name)));
-	err = ch->ports.catalog->calls->commit(ch->ports.catalog, request, &metadata, ch->why);
-	json_decref(request);
-	json_decref(metadata);
+	err = set_property(ch, key, progress_format_link(name));
 	if (err != OK)
 		return status_fail_port(ch, CONCERN_COMMIT, CHANNEL_CATALOG_UNAVAILABLE, err);
 	ch->ports.host->log(ch->ports.host, "the channel continues where another has stopped", name, NULL);

@@ -328,6 +328,7 @@ struct destination *iceberg_destination_new(void)
 	static const struct destination_calls calls = {
 		.load = load_table,
 		.inherit = table_inherit,
+		.note_replacement = table_note_replacement,
 		.prepare = create_table,
 		.check_takeover = table_check_sink,
 		.bind = bind_table,

@@ -59,6 +59,8 @@ int table_read_list(struct channel *ch, const char *url, struct manifest_list *l
 
 /* One attempt. *ret starts zeroed. Returns a bucket's error, or E_BAD for a damaged progress, with ch->why. */
 int table_find_progress(struct channel *ch, const json_t *metadata, struct stored *ret);
+/* The `note_replacement` of channel_in.h. */
+void table_note_replacement(struct channel *ch, const struct progress *last);
 /* The `inherit` of channel_in.h. */
 int table_inherit(struct channel *ch, bool only_by_id);
 

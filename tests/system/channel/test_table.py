@@ -68,6 +68,7 @@ def test_what_a_commit_adds_to_the_metadata_does_not_grow_with_the_partitions(cl
     deliver(cluster, channel, 0, 1, partition=7)
     earlier = lake.table("db.t")["snapshots"][-1]
     deliver(cluster, channel, 1, 2, partition=8)
+    assert json.loads(lake.table("db.t")["properties"]["moldau.channel.wide"])["format"] == 2
     assert len(json.dumps(earlier)) < 1000 < len(json.dumps(lake.table("db.t")["properties"]))
     channel.stop()
     lake.set_current("db.t", earlier["snapshot-id"])
@@ -97,12 +98,27 @@ def test_a_channel_of_another_name_knows_a_copy_of_the_topic_by_its_records(clus
     assert lake.count_rows("db.t") == 15
 
 
+def test_a_copy_of_the_topic_that_lacks_its_last_record_is_not_delivered_again_unasked(cluster, lake, start):
+    first = start("lost")
+    deliver(cluster, first, 0, 10, timestamp=1790000000000)
+    first.stop()
+    cluster.moldau("topics", "create", "standby.lost", "--config", "retention.ms=-1")
+    produce(cluster.bootstrap, "standby.lost", numbered(0, 9), timestamp=1790000000000)
+    start("standby.lost", name="standby").wait_code("destination_has_rows")
+    assert lake.count_rows("db.t") == 10
+
+
 def test_resuming_after_the_table_was_replaced_by_a_copy_doubles_no_row(cluster, lake, start):
     channel = start("replaced")
     deliver(cluster, channel, 0, 10)
     lake.commit_same_files("db.t", {}, has_parent=False)
     produce(cluster.bootstrap, "replaced", numbered(10, 15))
     assert "It has 10 rows, and had 10" in channel.wait_code("destination_missing")["message"]
+    channel.stop()
+    lake.commit_same_files("db.t", {})
+    for snapshot in lake.table("db.t")["snapshots"][:-1]:
+        lake.commit("db.t", {"action": "remove-snapshots", "snapshot-ids": [snapshot["snapshot-id"]]})
+    assert channel.start().wait_code("destination_missing")["message"] == "the table was replaced"
     channel.resume("earliest").wait_rows(15)
     assert lake.count_rows("db.t") == 15
 

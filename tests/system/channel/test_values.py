@@ -74,6 +74,15 @@ def test_a_topic_with_several_types_gets_a_column_that_names_them(lake, registry
     assert (file["lower_bounds"][column], file["upper_bounds"][column]) == (b"shop.Paid", b"shop.Sent")
 
 
+def test_a_second_type_is_noticed_after_a_restart(cluster, lake, registry, start):
+    channel = start("later", [framed(registry.add("later-value", record("Paid", n="int")), b"\2")])
+    channel.wait_rows(1)
+    channel.stop()
+    produce(cluster.bootstrap, "later", [framed(registry.add("Sent", record("Sent", n="int")), b"\2")])
+    channel.start().wait_rows(2)
+    assert count_own_values(lake, "later") == {"n": 2, "kafka_value_type": 1}
+
+
 def test_a_good_record_without_a_column_waits_or_becomes_a_letter_for_later(cluster, lake, registry, start):
     whole = framed(registry.add("fixed-value", record("V", n="int")), b"\2")
     channel = start("fixed", [whole], {"schema.evolution": "false"})
