@@ -72,7 +72,7 @@ struct daemon {
 	char replica_address[64];
 	struct chosen_key chosen_key;
 	struct tiered_storage *tiered_storage;	/* NULL: there is no object store */
-	const char *root_key;		/* NULL until the state is loaded */
+	char root_key[KEYS_ID_CHARS_MAX + 1];	/* its id, even if revoked; empty until the state is loaded */
 	uint64_t startup_revision;	/* of the store; the API opens when the key is durable */
 	bool serving;
 	struct lost_state lost_state;
@@ -116,9 +116,11 @@ static bool ensure_listening(struct daemon *d)
 
 static void publish_credentials(struct daemon *d, json_t *authority)
 {
+	const char *secret = keys_find_secret(d->control.store, d->root_key);	/* NULL: it is revoked */
+
 	kubernetes_launcher_publish(d->control.launcher,
 				    json_pack("{s:s, s:s, s:s, s:s, s:O}", "AWS_ACCESS_KEY_ID", d->root_key,
-					      "AWS_SECRET_ACCESS_KEY", keys_find_secret(d->control.store, d->root_key),
+					      "AWS_SECRET_ACCESS_KEY", secret ? secret : "",
 					      "AWS_DEFAULT_REGION", d->options.region, "AWS_REGION", d->options.region,
 					      "ca.pem", authority));
 }
@@ -273,8 +275,10 @@ static void on_loaded(void *ctx, int err, const char *path)
 	if (err == OK && (!check_launcher(d) || !check_tiered_storage(d) || !check_state_is_not_lost(d)))
 		return;
 	if (err == OK) {
-		d->root_key = keys_ensure_root(&d->control, &d->chosen_key);
-		if (!d->root_key) {
+		const char *root_key = keys_ensure_root(&d->control, &d->chosen_key);
+
+		snprintf(d->root_key, sizeof d->root_key, "%s", root_key ? root_key : "");
+		if (!root_key) {
 			fail_startup(d, "the id of the root key belongs to another key or a role", d->chosen_key.id,
 				     "Choose another id.");
 			return;
@@ -386,7 +390,7 @@ static void on_signal(void *ctx, int signo)
 		tls_os_reload(d->store_tls, "control");
 	if (signo == SIGTERM || signo == SIGINT)
 		shut_down(d);
-	else if (signo == SIGCHLD && d->root_key)
+	else if (signo == SIGCHLD && d->root_key[0])
 		reconciler_wake(&d->control);
 	else if (signo == SIGHUP && d->tls)
 		tls_os_reload(d->tls, "control");

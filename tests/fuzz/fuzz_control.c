@@ -20,7 +20,7 @@
 #include "control/cluster.h"
 #include "control/published.h"
 #include "control/security/keys.h"
-#include "control_plane.h"
+#include "tests/fuzz/control/control_plane.h"
 #include "replay.h"
 
 #define HEADERS_MAX 100

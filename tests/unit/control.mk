@@ -17,8 +17,8 @@ tests_fuzz_fuzz_console_LDADD = $(CONTROL_LIBS) src/wire/libcodec.a $(CODEC_LIBS
 EXTRA_DIST += tests/fuzz/corpus/console
 TESTS += tests/fuzz/fuzz_console
 check_PROGRAMS += tests/fuzz/fuzz_control
-tests_fuzz_fuzz_control_SOURCES = tests/fuzz/fuzz_control.c tests/fuzz/control_plane.c tests/fuzz/control_plane.h \
-	$(FUZZ_MAIN)
+tests_fuzz_fuzz_control_SOURCES = tests/fuzz/fuzz_control.c tests/fuzz/control/control_plane.c \
+	tests/fuzz/control/control_plane.h $(FUZZ_MAIN)
 tests_fuzz_fuzz_control_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/control"'
 tests_fuzz_fuzz_control_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ) -Wl,--allow-multiple-definition
 tests_fuzz_fuzz_control_LDADD = $(CONTROL_LIBS)
@@ -48,3 +48,11 @@ tests_fuzz_fuzz_kubeconfig_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
 tests_fuzz_fuzz_kubeconfig_LDADD = $(CONTROL_LIBS)
 EXTRA_DIST += tests/fuzz/corpus/kubeconfig
 TESTS += tests/fuzz/fuzz_kubeconfig
+
+check_PROGRAMS += tests/fuzz/fuzz_state_copy
+tests_fuzz_fuzz_state_copy_SOURCES = tests/fuzz/fuzz_state_copy.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_state_copy_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/state-copy"'
+tests_fuzz_fuzz_state_copy_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
+tests_fuzz_fuzz_state_copy_LDADD = $(CONTROL_LIBS)
+EXTRA_DIST += tests/fuzz/corpus/state-copy
+TESTS += tests/fuzz/fuzz_state_copy

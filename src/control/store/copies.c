@@ -13,19 +13,15 @@
 #include "control/security/certificates.h"
 #include "control/security/keys.h"
 #include "control/store/backup.h"
+#include "control/store/copy_format.h"
 #include "control/store/election.h"
 #include "control/store/store.h"
 #include "control/tiered_storage.h"
 #include "io/store.h"
-#include "os/crypto/crypto_os.h"
 #include "os/disk/file_os.h"
 #include "os/log_os.h"
 
 #define PREFIX "control-plane/"
-#define MAGIC "MOLDAUS1"
-#define MAGIC_BYTES 8
-#define SALT_BYTES 32
-#define HEADER_BYTES (MAGIC_BYTES + 1 + SALT_BYTES)
 #define COPY_BYTES_MAX (1u << 30)
 #define INTERVAL_US 3000000
 #define RETRY_MS 15000
@@ -58,58 +54,34 @@ struct copier {
 	json_t *listed;			/* the keys, oldest first */
 };
 
-/* ---- encryption ---- */
+/* ---- secrets ---- */
 
-/* False: the file cannot be read. */
-static bool derive_key(const uint8_t *header, const char *key_file, const char *root_secret,
-		       uint8_t ret[DIGEST_BYTES_MAX])
+/* A new string, or NULL if the file cannot be read. */
+static char *read_key_file(const char *path)
 {
-	bool uses_file = header[MAGIC_BYTES] == 'F';
-	char *text = uses_file && key_file ? file_read_text(key_file, NULL) : NULL;
-	struct str secret = uses_file ? conf_trim(str_of(text ? text : "")) : str_of(root_secret);
-
-	if (secret.len > 0)
-		crypto_os()->hmac(DIGEST_SHA256, bytes_of_str(secret),
-				  (struct bytes){ header + MAGIC_BYTES + 1, SALT_BYTES }, ret);
-	mem_free(text);
-	return secret.len > 0;
+	return path ? file_read_text(path, NULL) : NULL;
 }
 
-/* Returns the size of c->sealed, or 0 if there is no key. */
+static struct str trim_secret(const char *text)
+{
+	return conf_trim(str_of(text ? text : ""));
+}
+
+/* Returns the size of c->sealed, or 0 if there is no secret. */
 static size_t seal(struct copier *c)
 {
-	size_t len = strlen(c->text);
-	uint8_t key[DIGEST_BYTES_MAX];
+	const char *root_secret = keys_find_secret(c->control->store, c->root_key);	/* NULL: it is revoked */
+	char *file_text = read_key_file(c->key_file);
+	struct str secret = c->key_file ? trim_secret(file_text) : str_of(root_secret);
+	enum copy_secret_kind kind = c->key_file ? COPY_BY_KEY_FILE : COPY_BY_ROOT_KEY;
+	size_t bytes = 0;
 
 	mem_free(c->sealed);
-	c->sealed = mem_alloc(HEADER_BYTES + len + CIPHER_TAG_BYTES);
-	memcpy(c->sealed, MAGIC, MAGIC_BYTES);
-	c->sealed[MAGIC_BYTES] = c->key_file ? 'F' : 'R';
-	crypto_os()->random(c->sealed + MAGIC_BYTES + 1, SALT_BYTES);
-	if (!derive_key(c->sealed, c->key_file, keys_find_secret(c->control->store, c->root_key), key))
-		return 0;
-	memcpy(c->sealed + HEADER_BYTES, c->text, len);
-	crypto_os()->encrypt(key, c->sealed + HEADER_BYTES, len, c->sealed + HEADER_BYTES + len);
-	return HEADER_BYTES + len + CIPHER_TAG_BYTES;
-}
-
-static json_t *unseal(uint8_t *sealed, size_t bytes, const struct copy_request *request, char *why)
-{
-	uint8_t key[DIGEST_BYTES_MAX];
-
-	if (bytes < HEADER_BYTES + CIPHER_TAG_BYTES || memcmp(sealed, MAGIC, MAGIC_BYTES) != 0) {
-		snprintf(why, CONTROL_WHY_BYTES, "the newest copy is damaged, or a newer release wrote it");
-		return NULL;
-	}
-	size_t len = bytes - HEADER_BYTES - CIPHER_TAG_BYTES;
-
-	if (derive_key(sealed, request->key_file, request->root_secret, key) &&
-	    crypto_os()->decrypt(key, sealed + HEADER_BYTES, len, sealed + HEADER_BYTES + len))
-		return json_loadb((const char *)sealed + HEADER_BYTES, len, 0, NULL);
-	snprintf(why, CONTROL_WHY_BYTES, "the newest copy cannot be decrypted; it needs %s",
-		 sealed[MAGIC_BYTES] == 'F' ? "the backup-key-file with which it was written" :
-					      "the earlier root key, as MOLDAU_ACCESS_KEY=ID:SECRET");
-	return NULL;
+	c->sealed = NULL;
+	if (secret.len > 0)
+		c->sealed = copy_seal(str_of(c->text), kind, secret, &bytes);
+	mem_free(file_text);
+	return bytes;
 }
 
 /* ---- what is copied ---- */
@@ -274,7 +246,8 @@ static void put_copy(struct copier *c)
 	char random[9];
 
 	if (bytes == 0) {
-		fail_upload(c, "backup-key-file cannot be read");
+		fail_upload(c, c->key_file ? "backup-key-file cannot be read" :
+					     "the root key, which encrypts copies, is revoked; restart for a new one");
 		return;
 	}
 	c->is_superseded = false;
@@ -282,17 +255,6 @@ static void put_copy(struct copier *c)
 	snprintf(c->key, sizeof c->key, "%s%012lld-%s", c->prefix, (long long)++c->sequence, random);
 	submit(c, (struct store_op){ .action = STORE_PUT, .key = c->key, .done = on_put,
 				     .put = { .file = -1, .memory = c->sealed, .memory_len = bytes } });
-}
-
-/* 0: the name is not that of a copy. */
-static int64_t parse_sequence(const char *key)
-{
-	struct str name = str_of(strrchr(key, '/') + 1);
-	int64_t sequence;
-
-	if (name.len != 12 + 1 + 8 || !conf_parse_int((struct str){ name.p, 12 }, &sequence))
-		return 0;
-	return sequence > 0 ? sequence : 0;
 }
 
 static void on_listed(struct store_op *op, int err)
@@ -304,7 +266,7 @@ static void on_listed(struct store_op *op, int err)
 		return;
 	}
 	for (uint32_t i = 0; i < op->list.ret_n; i++) {
-		int64_t sequence = parse_sequence(c->page[i].key);
+		int64_t sequence = copy_parse_sequence(c->page[i].key);
 
 		if (sequence > 0)
 			json_array_append_new(c->listed, json_string(c->page[i].key));
@@ -430,7 +392,7 @@ static bool list_states(struct reader *r, json_t *newest)
 		for (uint32_t i = 0; i < op.list.ret_n; i++) {
 			const char *id = page[i].key + strlen(PREFIX);
 
-			if (strchr(id, '/') && parse_sequence(page[i].key) > 0 && page[i].bytes <= COPY_BYTES_MAX)
+			if (strchr(id, '/') && copy_parse_sequence(page[i].key) > 0 && page[i].bytes <= COPY_BYTES_MAX)
 				json_object_setn_new(newest, id, strcspn(id, "/"), json_pack(
 					"{s:s, s:I}", "key", page[i].key, "bytes", (json_int_t)page[i].bytes));
 		}
@@ -458,14 +420,27 @@ static const json_t *choose_state(json_t *newest, const char *state_id, char *wh
 	return NULL;
 }
 
+static json_t *unseal(const struct store_op *op, const struct copy_request *request, char *why)
+{
+	char *file_text = read_key_file(request->key_file);
+	const struct copy_secrets secrets = { trim_secret(file_text), str_of(request->root_secret) };
+	const char *problem;
+	json_t *backup = copy_unseal(op->get.buf, op->get.ret_len, &secrets, &problem);
+
+	if (!backup)
+		snprintf(why, CONTROL_WHY_BYTES, "the newest copy %.200s. If it is damaged, move %.150s out of the "
+						 "bucket, and the copy before it is used",
+			 problem, op->key);
+	mem_free(file_text);
+	return backup;
+}
+
 static json_t *download_copy(struct reader *r, const json_t *copy, const struct copy_request *request)
 {
 	size_t capacity = (size_t)record_int(copy, "bytes") + 1;
 	struct store_op op = { .action = STORE_GET_WHOLE, .key = record_text(copy, "key"),
 			       .get = { .buf = mem_alloc(capacity), .len = capacity } };
-
-	snprintf(r->why, CONTROL_WHY_BYTES, "the newest copy is no backup of moldau-control");
-	json_t *backup = run_request(r, &op) ? unseal(op.get.buf, op.get.ret_len, request, r->why) : NULL;
+	json_t *backup = run_request(r, &op) ? unseal(&op, request, r->why) : NULL;
 
 	mem_free(op.get.buf);
 	return backup;

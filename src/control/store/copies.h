@@ -5,11 +5,7 @@
  * A copy is a backup (backup.h) without operations and the audit trail. Nothing is copied before the first cluster.
  * The state then gets a random `stateId`, so an empty control plane never writes among the copies of another.
  *
- * In the bucket, which brokers can read, a copy is encrypted. Its key is control-plane/STATE-ID/SEQUENCE-RANDOM:
- *   8 bytes    "MOLDAUS1"
- *   1 byte     'F' if the secret is that of backup-key-file, 'R' if it is the root key's
- *   32 bytes   a salt; the cipher's key is its HMAC-SHA-256 under the secret
- *   the backup, encrypted with AES-256-GCM, and the tag
+ * In the bucket, which brokers can read, a copy is encrypted (copy_format.h).
  */
 #ifndef CONTROL_STORE_COPIES_H
 #define CONTROL_STORE_COPIES_H

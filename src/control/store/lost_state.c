@@ -7,16 +7,33 @@
 
 #include "base/assert.h"
 #include "control/launcher/launcher.h"
+#include "control/store/records.h"
 #include "control/store/store.h"
 
 #define AFRESH "To leave the clusters unmanaged instead, set start-afresh to true."
 
+/*
+ * Access keys prove nothing: all of them can be revoked, and an interrupted restore has written some. It writes the
+ * clusters, the root key and the installation's CA last.
+ */
+static bool has_been_used(const struct state_store *store)
+{
+	const char *id;
+	json_t *record;
+
+	json_object_foreach(store_records(store, STORE_KEYS), id, record)
+		if (json_is_true(key_get_root(record)))
+			return true;
+	json_object_foreach(store_records(store, STORE_AUTHORITIES), id, record)
+		if (authority_json_identity(record))
+			return true;
+	return json_object_size(store_records(store, STORE_CLUSTERS)) > 0;
+}
+
 bool lost_state_detect(const struct control *control, const char *namespace, const char *installation,
 		       struct lost_state *ret)
 {
-	/* A store that was ever used has a root key. */
-	if (json_object_size(store_records(control->store, STORE_KEYS)) > 0 ||
-	    !control->launcher->calls->has_clusters(control->launcher, ret->evidence))
+	if (has_been_used(control->store) || !control->launcher->calls->has_clusters(control->launcher, ret->evidence))
 		return false;
 	if (installation)
 		snprintf(ret->advice, sizeof ret->advice,

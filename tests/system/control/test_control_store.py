@@ -16,6 +16,9 @@ from cluster import BUILD, wait_for
 from control_plane import ControlPlane, ManagedCluster, create_request, refusal, with_clock_ahead
 from isolated import isolated, sh
 
+ONE_BROKER = {"NumberOfBrokerNodes": 1,
+              "BrokerNodeGroupInfo": {"InstanceType": "kafka.m5.large", "ClientSubnets": ["a"]}}
+
 
 def fill_disk():
     with contextlib.suppress(OSError), open("data/filler", "ab", buffering=0) as filler:
@@ -149,8 +152,7 @@ def test_the_state_is_backed_up_to_the_bucket_and_restored_from_there():
     bucket = ["--tiered-storage", "tier.conf"]
     with ControlPlane(*bucket) as plane:
         assert "has no copy" in restored_state()
-        cluster = plane.create("demo", NumberOfBrokerNodes=1,
-                               BrokerNodeGroupInfo={"InstanceType": "kafka.m5.large", "ClientSubnets": ["a"]})
+        cluster = plane.create("demo", **ONE_BROKER)
         plane.client("secretsmanager").create_secret(Name="one", SecretString="hidden")
         env, pids = plane.env, cluster.pids()
         root = {"MOLDAU_ACCESS_KEY": f"{env['AWS_ACCESS_KEY_ID']}:{env['AWS_SECRET_ACCESS_KEY']}"}
@@ -165,7 +167,8 @@ def test_the_state_is_backed_up_to_the_bucket_and_restored_from_there():
         damaged = sorted(own.with_name("another").iterdir())[-1]
         for content, fault in ((damaged.read_bytes()[:-1], "cannot be decrypted"), (b"", "damaged")):
             damaged.write_bytes(content)
-            assert fault in restored_state("another", **root)
+            refusal_text = restored_state("another", **root)
+            assert fault in refusal_text and f"move control-plane/another/{damaged.name} out" in refusal_text
 
         shutil.rmtree(f"{plane.dir}/store")
         assert "--restore-from-bucket auto" in control(plane, *bucket).stderr
@@ -175,6 +178,35 @@ def test_the_state_is_backed_up_to_the_bucket_and_restored_from_there():
         assert plane.start().env == env and cluster.wait().pids() == pids
         wait_for("the oldest copies are deleted", lambda: len(list(own.iterdir())) == 20, 60)
         assert "clusters 1" in restored_state(own.name, **root)
+
+
+def revoke_root_key(plane):
+    assert plane.run(f"{BUILD}/moldau", "access-keys", "revoke", plane.env["AWS_ACCESS_KEY_ID"]).returncode == 0
+
+
+@isolated
+def test_a_state_without_access_keys_is_not_taken_for_a_lost_one():
+    with ControlPlane() as plane:
+        plane.create("demo", **ONE_BROKER)
+        revoke_root_key(plane)
+        plane.kill()
+        assert len(plane.start().msk.list_clusters()["ClusterInfoList"]) == 1
+
+
+@isolated
+def test_health_says_when_the_state_is_not_backed_up():
+    def health():
+        return plane.run(f"{BUILD}/moldau", "health", "--output", "json", "--bootstrap", bootstrap).stdout
+    os.mkdir("bucket")
+    Path("tier.conf").write_text(f"rsm.config.storage.root={os.path.abspath('bucket')}\n")
+    with ControlPlane("--tiered-storage", "tier.conf") as plane:
+        bootstrap = plane.create("demo", **ONE_BROKER).bootstrap()
+        revoke_root_key(plane)
+        wait_for("health says so", lambda: "state_not_backed_up" in health(), 180)
+        assert "the root key, which encrypts copies, is revoked" in health()
+        plane.kill()
+        plane.start()
+        wait_for("health no longer says so", lambda: "state_not_backed_up" not in health(), 60)
 
 
 def restore(plane, backup):

@@ -271,7 +271,7 @@ static void start_server(void)
 	static struct loop loop = { &loop_calls };
 
 	control = (struct control){ .loop = &loop, .store = &store, .launcher = &launcher, .region = "us-east-1",
-				    .account_id = "000000000000", .certificate_lifetime_s = 86400 };
+				    .account_id = "000000000000", .certificate_lifetime_s = 86400, .brokers_max = 90 };
 	control.compiled_policies = json_object();
 	server = api_server_open(&control);
 	for (int table = 0; table < STORE_TABLES_N; table++)
