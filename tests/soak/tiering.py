@@ -97,7 +97,7 @@ class Tiering:
 
     def left_over(self):
         """The objects below a topic's id."""
-        return [key for key in self.store.s3.objects() if key.count("/") > 1 and not key.endswith(".claim")]
+        return [key for key in self.store.s3.objects_of_clusters() if key.count("/") > 1 and not key.endswith(".claim")]
 
     def report(self):
         requests, faults = dict(self.store.proxy.requests), dict(self.store.proxy.injected)
