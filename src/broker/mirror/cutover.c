@@ -126,7 +126,8 @@ static void begin_promotion(struct task *t)
 	else if (!r->force && next.is_paused && advances)
 		task_fail(t, KAFKA_INVALID_REQUEST, "The mirror is paused. Resume it first.");
 	else if (advances && count_unconfirmed(t) > 0)
-		task_fail(t, KAFKA_POLICY_VIOLATION, "A topic, a group's offsets or a limit of access is not carried over.");
+		task_fail(t, KAFKA_POLICY_VIOLATION,
+			  "A topic, a group's offsets or a limit of access is not carried over.");
 	if (t->error != KAFKA_NONE || !advances)
 		return;
 	if (t->chooses_all && next.state < wanted)

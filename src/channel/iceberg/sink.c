@@ -224,8 +224,8 @@ static int check_control_topic(struct channel *ch, const json_t *positions, bool
 				     why);
 	if (scan.has_found)
 		return status_refuse(ch, CONCERN_START, CHANNEL_START_DELAYED,
-				     "the sink has written files that it has not committed to the table, or its snapshots "
-				     "have expired. Let it run for one more commit, and stop it again");
+				     "the sink has written files that it has not committed to the table, or its "
+				     "snapshots have expired. Let it run for one more commit, and stop it again");
 	return OK;
 }
 
