@@ -109,6 +109,14 @@ static bool is_of_topic_deletion(const struct reader *r, const struct record_key
 	return uuid_eq(&key->topic_id, &r->deleted->stored.id);
 }
 
+/* The name is free before that last point is made, and a commit for the new topic would hide the position. */
+static bool is_of_namesake(const struct reader *r, const struct record_key *key, const struct uuid *topic_id)
+{
+	if (!r->deleted || key->kind != RECORD_OFFSET || !str_eq(key->topic, r->deleted->stored.name))
+		return false;
+	return !uuid_is_zero(topic_id) && !uuid_eq(topic_id, &r->deleted->stored.id);
+}
+
 static void read_record(struct reader *r, const struct batch_record *record, int64_t producer_id)
 {
 	struct goffset value = { .offset = -1, .metadata = STR("") };
@@ -125,6 +133,8 @@ static void read_record(struct reader *r, const struct batch_record *record, int
 		r->is_malformed = true;
 		return;
 	}
+	if (is_of_namesake(r, &key, &value.topic_id))
+		return;
 	key.topic = is_share ? STR("") : key.topic;
 	size_t group_bytes = (size_t)key.group.len + 1, topic_bytes = (size_t)key.topic.len + 1;
 	int32_t metadata_len = max(value.metadata.len, 0);
