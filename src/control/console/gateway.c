@@ -346,13 +346,21 @@ static void set_fixed_members(const struct call_type *type, json_t *request)
 				    json_integer(resource_type_of(type)));
 }
 
+/* A take-back moves the present records to that name, where others may be allowed to read them. */
+static bool chooses_kept_name(const struct gateway_call *call, const json_t *request)
+{
+	return call->type->key == KAFKA_START_RESTORE && json_string_length(json_object_get(request, "kept_name")) > 0;
+}
+
 static bool is_allowed(struct gateway_call *call, json_t *request, char *why)
 {
-	static const struct access_rule connect = CLUSTER("Connect");
+	static const struct access_rule connect = CLUSTER("Connect"), keep = TOPIC("CreateTopic", "kept_name");
 	bool allowed = access_check(&call->access, &connect, request, why);
 
 	for (int i = 0; i < NEEDS_MAX && allowed; i++)
 		allowed = access_check(&call->access, &call->type->needs[i], request, why);
+	if (allowed && chooses_kept_name(call, request))
+		allowed = access_check(&call->access, &keep, request, why);
 	if (!allowed)
 		audit_call(call, AUDIT_ACCESS, call->access.checked, NULL, "AccessDeniedException");
 	else if (!audit_covers(call->type->key))	/* the others are written with their results */

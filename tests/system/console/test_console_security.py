@@ -129,3 +129,25 @@ def test_the_policy_of_a_key_applies_to_data():
         assert reader.send("POST", "/console/samples", {"cluster": "_dev"}) == 403
         assert plane.request("DELETE", f"/moldau/v1/access-keys/{key['accessKeyId']}")[0] in (200, 204)
         assert fetch("public-a") == 401
+
+
+@isolated
+def test_a_topic_is_kept_only_under_a_name_that_the_key_may_create():
+    with ControlPlane(dev=True) as plane:
+        of_cluster = ["Connect", "AlterCluster", "AlterClusterDynamicConfiguration"]
+        key = plane.create_key(
+            "shop",
+            [
+                {"Effect": "Allow", "Action": [f"kafka-cluster:{action}" for action in of_cluster], "Resource": "*"},
+                {"Effect": "Allow", "Action": "kafka-cluster:*", "Resource": "arn:aws:kafka:*:*:topic/_dev/*/shop-*"},
+            ],
+        )
+        page = Page()
+        assert page.sign_in(accessKeyId=key["accessKeyId"], secretAccessKey=key["secretAccessKey"]) == 200
+
+        def keep_as(name):
+            names = dict.fromkeys(("topic", "name", "taken_back"), "shop-orders")
+            return page.kafka("TakeTopicBack", {**names, "at_ms": 1, "kept_name": name})
+
+        assert [keep_as(""), keep_as("shop-kept"), keep_as("public-orders")] == [200, 200, 403]
+        assert "kafka-cluster:CreateTopic" in page.body["failure"]
