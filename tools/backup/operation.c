@@ -479,21 +479,30 @@ static int preview_and_confirm(struct command *cmd)
 	return confirm_take_back(cmd);
 }
 
+static bool is_kept_name_taken(const struct command *cmd)
+{
+	struct str name = cmd->request.kept_name;
+
+	return name.len > 0 && count_present_offsets(cmd->k, name.p) >= 0;
+}
+
 /* cmd->op has ended, and was asked for with the same words. Exit status 0 must not claim a state that has passed. */
 static int review_repetition(struct command *cmd, bool *ret_is_resumed)
 {
 	const struct start_restore_request *q = &cmd->request;
+	bool is_fixed = q->time_option.len > 0 && q->at_ms == cmd->op.at_ms && q->until_ms == cmd->op.until_ms;
 	struct restore_report report;
+	bool is_unchanged = decode_report(cmd, cmd->op.report, &report) &&
+			    count_present_offsets(cmd->k, q->name.p) == find_selected(&report)->offsets;
 
-	if (decode_report(cmd, cmd->op.report, &report) &&
-	    count_present_offsets(cmd->k, q->name.p) == find_selected(&report)->offsets)
+	if (is_unchanged && (!is_fixed || is_kept_name_taken(cmd)))
 		return CLI_OK;
-	if (q->at_ms != cmd->op.at_ms || q->until_ms != cmd->op.until_ms || q->time_option.len == 0)
+	if (!is_fixed)
 		return backup_print_error("nothing was changed",
 					  STR("this restore was carried out before, and the topic has been used since"),
 					  STR("--watch shows its result. --replace takes the topic back once more, by "
 					      "the time that the option means now."));
-	/* A fixed time means the same point again. */
+	/* A fixed time means the same point again. Even without new records, the groups may have moved on since. */
 	cmd->request.replaces_running = true;
 	return send_request(cmd, true, ret_is_resumed);
 }

@@ -233,6 +233,30 @@ def test_a_repetition_is_recognized_after_the_end(tiered):
         produce(cluster, "orders", [b"later"])
 
 
+def test_a_repetition_with_a_fixed_time_sets_the_positions_again(tiered):
+    cluster, right, _ = with_bad_record(tiered)
+    cluster.moldau(*BACK, "--at", right)
+    assert "asked for before" in cluster.moldau(*BACK, "--at", right).stdout
+    cluster.moldau("topics", "delete", "kept")
+    for command in BACK, BACK[:-2]:
+        committed(cluster, "orders", 2)
+        cluster.moldau(*command, "--at", right)
+        assert (read(cluster, "orders"), committed(cluster, "orders")) == (GOOD, 1)
+
+
+def test_a_deleted_topic_keeps_its_positions_if_its_name_is_used_before_its_last_point(tiered):
+    cluster, _, _ = with_bad_record(tiered)
+    with cluster.store_away():
+        cluster.moldau("topics", "delete", "orders")
+        cluster.create_topic("orders")
+        produce(cluster, "orders", [b"new"])
+        committed(cluster, "orders", 1)
+    wait_backed_up(cluster)
+    cluster.moldau(*BACK)
+    assert (read(cluster, "orders"), committed(cluster, "orders")) == (ALL, 3)
+    assert (values(cluster, "kept"), committed(cluster, "kept")) == ([b"new"], 1)
+
+
 def test_no_acl_comes_back_that_was_removed(tiered):
     cluster = tiered(settings=FAST)
     cluster.create_topic("orders")
