@@ -83,6 +83,19 @@ def test_the_rebalance_after_a_conversion_to_classic_survives_the_coordinator(br
                       member_id=joined["member_id"])["error_code"] == REBALANCE_IN_PROGRESS
 
 
+def test_a_group_becomes_classic_when_its_last_static_member_returns_with_that_protocol(broker):
+    broker.moldau("topics", "create", "static", "--partitions", "2")
+    new = Member(broker, "static", "new", ["static"])
+    new.fields["instance_id"] = "a"
+    wait_for("both partitions", lambda: new.count() == 2)
+    assert new.connection.call("ConsumerGroupHeartbeat", 1, **new.fields | {"member_epoch": -2})["error_code"] == 0
+    classic = Consumer({"bootstrap.servers": broker.bootstrap, "group.id": "static", "group.instance.id": "a"})
+    classic.subscribe(["static"])
+    wait_for("both again", lambda: (classic.poll(0.02), len(classic.assignment()))[1] == 2)
+    assert group_type(broker, "static") == "classic"
+    classic.close()
+
+
 def test_an_expression_follows_the_topics(broker):
     member = Member(broker, "matching", "a", regex=r"log-\d+")
     assert member.count() == 0
