@@ -118,9 +118,9 @@ void tier_job_report_failure(struct tier_job *job, int err, enum counter counter
 	struct text text = text_open(detail, sizeof detail);
 
 	tier_count(t, counter, 1);
-	if (tier_now_us(t) < t->next_log_us)
+	if (tier_now_us(t) < t->next_failure_log_us[job->type->lane])
 		return;
-	t->next_log_us = tier_now_us(t) + TIER_LOG_INTERVAL_US;
+	t->next_failure_log_us[job->type->lane] = tier_now_us(t) + TIER_LOG_INTERVAL_US;
 	add_partition(&text, job);
 	text_add(&text, ": ");
 	text_add(&text, job->reason ? job->reason : store_reason);

@@ -41,6 +41,7 @@ struct tier {
 	struct tier_deleted **deleted;	/* purge.c */
 	uint32_t deleted_n;
 	uint32_t running[TIER_LANES];
+	uint64_t next_failure_log_us[TIER_LANES];	/* or one kind of job would hide the failures of others */
 	uint32_t slow_backups;		/* running uploads that take longer than a round, as of the last scan */
 	uint32_t builders;		/* uploads that are making a footer */
 	_Atomic uint64_t throttle;	/* broker/throttle.h */
