@@ -37,7 +37,7 @@ void inventory_add_left_out(struct task *t, enum item_kind kind, struct str name
 /* The text says what to do. */
 void inventory_add_not_carried(struct task *t, enum item_kind kind, struct str name, const char *format, ...)
 	__attribute__((format(printf, 4, 5)));
-/* For the item that was just added as not carried over. A topic or a group always is harmful. */
+/* For the item that was just added as not carried over. That of a topic or a group is noted already. */
 void inventory_note_harm(struct task *t);
 int32_t inventory_count_harmful(struct task *t);
 void inventory_describe(struct task *t, bool with_items, struct check_mirror_response *ret);
