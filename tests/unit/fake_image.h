@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "meta/dead_letters.h"
+#include "meta/dead_letters.h"
 #include "meta/image.h"
 #include "meta/streams_config.h"
 
@@ -84,6 +85,13 @@ void image_topic_at(const struct image *im, uint32_t idx, struct image_topic *re
 
 	*ret = (struct image_topic){ .name = str_of(t->name), .id = t->id, .internal = t->internal,
 		.partitions = t->partitions, .conf = t->conf, .first = idx };
+}
+
+bool image_is_dead_letter_topic(const struct image *im, struct str topic)
+{
+	(void)im;
+	(void)topic;
+	return false;
 }
 
 bool image_topic_by_name(const struct image *im, struct str name, struct image_topic *ret)
