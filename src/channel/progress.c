@@ -26,6 +26,7 @@ static const struct {
 	{ "last_letter_ms", offsetof(struct progress, last_letter_ms) },
 	{ "last_gap_ms", offsetof(struct progress, last_gap_ms) },
 	{ "redelivered", offsetof(struct progress, redelivered) },
+	{ "abandoned_letters", offsetof(struct progress, abandoned_letters) },
 	{ "snapshot_id", offsetof(struct progress, snapshot_id) },
 	{ "snapshot_sequence", offsetof(struct progress, snapshot_sequence) },
 };

@@ -46,6 +46,7 @@ struct progress {			/* starts zeroed */
 	int64_t last_letter_ms, last_gap_ms;	/* 0: there was none */
 	char last_gap[PROGRESS_GAP_BYTES];
 	int64_t redelivered;			/* of the dead letters; they count as rows too */
+	int64_t abandoned_letters;		/* of the commits that a rollback of the table has undone */
 	char redelivery[PROGRESS_TOKEN_BYTES];	/* the token of the last one that has ended, or "" */
 	char redelivery_refusal[PROGRESS_GAP_BYTES];	/* why that one has delivered nothing, or "" */
 

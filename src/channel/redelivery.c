@@ -91,7 +91,12 @@ static void check_counts(struct redelivery *r)
 	const struct progress *base = &r->ch->base;
 
 	/* A record whose letter is from before a rollback, or from a dropped table, may have become a row since. */
-	if (r->letters.n > base->dead_letters)
+	if (base->abandoned_letters > 0)
+		(void)snprintf(r->refusal, sizeof r->refusal,
+			       "the table was rolled back past %lld letters, whose records may be rows by now. Produce "
+			       "the letters' records again instead",
+			       (long long)base->abandoned_letters);
+	else if (r->letters.n > base->dead_letters)
 		(void)snprintf(r->refusal, sizeof r->refusal,
 			       "the bucket has %lld letters, and the table's history only %lld. Move away those from "
 			       "before the table's rollback or creation",

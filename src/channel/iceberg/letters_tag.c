@@ -106,8 +106,9 @@ int letters_tag_begin(struct channel *ch, struct letters_tag *tag)
 
 	/* A failure delays no record. The next round of maintenance asks for another commit. */
 	tag->is_wanted = tag->extends_old || letters_list_files(ch, urls) == OK;
+	/* Both names, since the staged file is the only copy while a channel stays down just after its commit. */
 	for (size_t i = 0; i < json_array_size(staged); i++)
-		json_array_append(urls, json_array_get(json_array_get(staged, i), 1));
+		json_array_extend(urls, json_array_get(staged, i));
 	if (tag->is_wanted)
 		err = put_manifest(ch, tag, urls);
 	else

@@ -142,6 +142,10 @@ static int find_in_history(struct channel *ch, const json_t *table, const char *
 	}
 	int err = read_from_snapshot(ch, ancestor, summary, last, &ret->progress);
 
+	/* After a rollback, the letters of the later commits are still in the bucket. */
+	if (err == OK && last->number > ret->progress.number)
+		ret->progress.abandoned_letters =
+			last->abandoned_letters + max(last->dead_letters - ret->progress.dead_letters, 0);
 	/* Someone may have removed the property. */
 	ret->last_number = max(ret->last_number, ret->progress.number);
 	if (err != E_RANGE)

@@ -60,7 +60,24 @@ def test_a_table_of_release_0_6_0_continues_and_its_hole_and_its_letters_are_dea
         assert channel.redeliver("first")["redelivered"] == channel.redeliver("second")["redelivered"] == 3
     values = lake.count_values(table)
     assert (lake.count_rows(table), values["n"], values["n__double"]) == (14, 11, 3)
-    assert list_tagged() == set(lake.objects(f"s3://lake/db/{topic}/data/_dead_letters/")) > letters
+    (staged,) = (url for url in list_tagged() if "/_moldau/staged/" in url)
+    assert list_tagged() - {staged} == set(lake.objects(f"s3://lake/db/{topic}/data/_dead_letters/")) > letters
+
+
+def test_a_letter_from_before_a_rollback_is_not_delivered_although_an_erased_one_hides_it(cluster, lake, start):
+    channel = start("undone", **{"value.converter": "json"})
+    produce(cluster.bootstrap, "undone", [b"erased", *numbered(0, 1)])
+    channel.wait_rows(1)
+    earlier = lake.table("db.t")["current-snapshot-id"]
+    produce(cluster.bootstrap, "undone", [b"text"])
+    channel.wait_status("both letters", lambda status: status["dead_letters"] == 2)
+    channel.stop()
+    del lake.contents[next(iter(lake.objects("s3://lake/db/t/data/_dead_letters/undone/")))]
+    lake.set_current("db.t", earlier)
+    channel.settings["value.converter"] = "string"
+    channel.start().wait_status("it is read again", lambda status: (status["rows"], status["dead_letters"]) == (2, 1))
+    assert "rolled back past 1 letters" in channel.redeliver("once")["redelivery_refusal"]
+    assert lake.count_rows("db.t") == 2
 
 
 def test_what_a_commit_adds_to_the_metadata_does_not_grow_with_the_partitions(cluster, lake, start):
