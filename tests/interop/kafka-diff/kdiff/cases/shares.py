@@ -113,6 +113,9 @@ def dead_letters(d, copies):
         kafka, moldau = ([(batch["producerIdOfBatch"], [{**r, "recordTimestamp": 0} for r in batch["records"]])
                           for batch in d.codec.batches(side["responses"][0]["partitions"][0]["records"])]
                          for side in found.side)
+        for record in (record for _, records in moldau for record in records):
+            if record["headers"][-2] == "__dlq.errors.topic.id":    # Moldau's own, after all of Kafka's
+                del record["headers"][-2:]
         d.result(f"the dead letter of {case}, copies: {copies}", [("", kafka, moldau)] if kafka != moldau else [])
 
     a.fetch("with dead letters")
