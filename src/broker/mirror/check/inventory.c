@@ -87,7 +87,9 @@ void inventory_add_not_carried(struct task *t, enum item_kind kind, struct str n
 	add_item(t, kind, FATE_NOT_CARRIED, name, str_of(text));
 	check_add(t, kinds[kind].finding, name, "%s", text);
 	/* A group that runs here already has its own positions, as when applications move one at a time. */
-	if (kind == ITEM_TOPIC || (kind == ITEM_GROUP && !offsets_group_has_moved(t, name)))
+	if (kind == ITEM_GROUP && name.len > 0 && offsets_group_has_moved(t, name))
+		return;
+	if (kind == ITEM_TOPIC || kind == ITEM_GROUP)
 		inventory_note_harm(t);
 }
 
