@@ -15,7 +15,10 @@
 
 #include "base/strings.h"
 
-enum copy_secret_kind { COPY_BY_KEY_FILE = 'F', COPY_BY_ROOT_KEY = 'R' };
+enum copy_secret_kind {
+	COPY_BY_KEY_FILE = 'F',
+	COPY_BY_ROOT_KEY = 'R',
+};
 
 struct copy_secrets {			/* each is empty if it is not known */
 	struct str key_file, root_key;
