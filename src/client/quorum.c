@@ -12,6 +12,9 @@
  *   Q4  the handle lives until the last on_close of its connections has run; a callback may call q_close()
  *   Q5  no liveness connection is given up before a later one is watched: the server of any may have taken it for the
  *       one that counts, and its answer be under way
+ *   Q6  after a pause of this process in which the session may have ended, frames prove nothing until a new heartbeat
+ *       has succeeded. The news of its end can wait behind megabytes of changes, and a deposed broker would take a
+ *       lease while it reads them.
  */
 #include "client/quorum.h"
 
@@ -55,6 +58,27 @@ static void note_heard(struct qclient *q)
 {
 	q->heard_us = q->clock->mono_us(q->clock);
 	q->stalled_us = 0;
+}
+
+/* Q6 */
+static void note_frame(struct qclient *q)
+{
+	uint64_t previous_us = q->heard_us;
+
+	note_heard(q);
+	if (q->heard_us - previous_us > q->timeout_ms * 1000ull - beat_us(q))
+		q->doubted_us = q->heard_us - beat_us(q);	/* the overdue heartbeat may have left just before */
+	if (q->doubted_us == 0)
+		q->trusted_us = q->heard_us;
+}
+
+/* Q6: the session was alive when the quorum got a request that was sent at that time. */
+static void note_alive(struct qclient *q, uint64_t sent_us)
+{
+	if (sent_us < q->doubted_us)
+		return;
+	q->doubted_us = 0;
+	q->trusted_us = q->heard_us;
 }
 
 static void schedule_beat(struct qclient *q)
@@ -477,6 +501,8 @@ static void on_answer(struct qclient *q, enum qf_type t, struct mp_reader *m)
 		q->sent_tail = &q->sent;
 	uint64_t sent_us = c->sent_us;
 
+	if (err == OK && (t == QF_HELLO || t == QF_BEAT))
+		note_alive(q, sent_us);
 	if (t == QF_HELLO) {
 		answer(c, err, 0, NULL);
 		on_hello(q, err, m, sent_us);
@@ -559,7 +585,7 @@ static void on_frame(void *user, struct net_conn *conn, uint8_t *frame, uint32_t
 		uint32_t n = mp_array(&m);
 		int64_t t = mp_int(&m);
 
-		note_heard(q);
+		note_frame(q);
 		if (!mp_ok(&m) || n == 0)
 			q->net->calls->abort(conn);
 		else if (t >= QF_HELLO && t <= QF_LIVENESS)

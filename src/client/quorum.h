@@ -110,7 +110,7 @@ enum q_state q_state(struct qclient *q);
 /* Why it is Q_EXPIRED: E_NOENT, E_CLOSED (the session ended), E_FOREIGN (another cluster), E_VERSION; or what the
  * subscription was refused with. */
 int q_why(struct qclient *q);
-/* While it is Q_READY: the monotonic time of the last frame from the quorum. */
+/* While it is Q_READY: the monotonic time of the last frame that showed the session to be alive. */
 uint64_t q_last_heard_us(const struct qclient *q);
 struct q_clocks q_clocks(const struct qclient *q);
 int64_t q_session(struct qclient *q, uint8_t ret_password[16]);

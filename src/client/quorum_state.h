@@ -48,6 +48,8 @@ struct qclient {
 	struct call *sent, **sent_tail;		/* answers come in this order */
 	struct call *held, **held_tail;		/* made while connecting */
 	uint64_t heard_us;
+	uint64_t trusted_us;		/* q_last_heard_us(): Q6 */
+	uint64_t doubted_us;		/* not 0: no frame is trusted until a heartbeat sent since then succeeds */
 	struct q_clocks clocks;
 	uint64_t beat_due_us;
 	uint64_t stalled_us;		/* since heard_us, in which this process did not run */

@@ -26,5 +26,5 @@ const char *q_cluster_id(struct qclient *q)
 
 uint64_t q_last_heard_us(const struct qclient *q)
 {
-	return q->heard_us;
+	return q->trusted_us;
 }

@@ -11,4 +11,10 @@ TESTS += tests/unit/test_pool.tap
 tests_unit_test_pool_tap_SOURCES = %D%/broker/test_pool.c
 tests_unit_test_pool_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
 tests_unit_test_pool_tap_LDADD = src/broker/libfetcher.a $(CLIENT_LIBS) $(BASE_LIBS) $(CRITERION_LIBS)
+
+check_PROGRAMS += tests/unit/test_quorum_client.tap
+TESTS += tests/unit/test_quorum_client.tap
+tests_unit_test_quorum_client_tap_SOURCES = %D%/broker/test_quorum_client.c
+tests_unit_test_quorum_client_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
+tests_unit_test_quorum_client_tap_LDADD = $(CLIENT_LIBS) $(BASE_LIBS) $(CRITERION_LIBS)
 endif
