@@ -4,6 +4,7 @@
 #include "part/record.h"
 #include "tests/unit/partworld.h"
 #include "tests/unit/soon.h"
+#include "wire/kafka_error.h"
 
 static void retain(struct world *w, int64_t ms, int64_t now)
 {
@@ -157,6 +158,35 @@ Test(keep, what_a_producer_is_told)
 	cr_assert_eq(b.kafka_error, 56, "no descriptors now: it is sent again");
 	cr_assert_eq(append(&w, &small, 1, &b), OK);
 	cr_assert_eq(b.err, OK);
+	down(&w);
+}
+
+static int append_marker(struct world *w, int32_t coordinator_epoch, struct part_batch *ret)
+{
+	enum { COORDINATOR_EPOCH_AT = LOG_HEAD_BYTES + 12 };
+	struct testbatch commit = { .pid = 7, .seq = -1, .records = 1, .ts = 1000, .txn = true, .control = 2 };
+	static uint8_t bytes[100];
+
+	*ret = testbatch_make(&commit, bytes);
+	be32_put(bytes + COORDINATOR_EPOCH_AT, (uint32_t)coordinator_epoch);
+	return part_append(w->t, w->slot, &topic, 0, -1, &w->conf, ret, 1, 1000, &w->out);
+}
+
+/* Both are E_PERM. */
+Test(keep, a_read_only_disk_is_not_a_fenced_coordinator)
+{
+	struct world w = { .conf = { 0 } };
+	struct part_batch marker;
+
+	up(&w);
+	cr_assert_eq(append_marker(&w, 3, &marker), OK);
+	cr_assert_eq(marker.kafka_error, KAFKA_NONE);
+	cr_assert_eq(append_marker(&w, 2, &marker), OK);
+	cr_assert_eq(marker.kafka_error, KAFKA_TRANSACTION_COORDINATOR_FENCED);
+	w.disk->fail_in = 1;
+	w.disk->fail_err = E_PERM;
+	cr_assert_eq(append_marker(&w, 3, &marker), E_PERM);
+	cr_assert_eq(marker.kafka_error, KAFKA_KAFKA_STORAGE_ERROR);
 	down(&w);
 }
 
