@@ -1,9 +1,10 @@
 #!/usr/bin/python3
 """nightly.py CHECK RECORD MINUTES PART... - runs the long checks that passed longest ago, for ./check --nightly.
 
-CHECK is the program that runs a part, and RECORD the file with a line of JSON for each earlier run. A part is begun
+CHECK is the command that runs a part, and RECORD the file with a line of JSON for each earlier run. A part is begun
 only if the time of its last run fits into what is left of MINUTES, but the first one always is. Each gets a new seed in
-$CHECK_SEED. Exit status: 0 all that ran have passed, 1 one has failed, 2 wrong usage or another run is under way.
+$CHECK_SEED, unless its last run has failed.
+Exit status: 0 none that ran has failed, 1 one has failed, 2 wrong usage or another run is under way.
 """
 import fcntl
 import json
@@ -11,6 +12,7 @@ import math
 import os
 import random
 import re
+import shlex
 import subprocess
 import sys
 import time
@@ -49,11 +51,17 @@ def order_parts(parts: list[str], runs: list[Run]) -> list[str]:
     return sorted(parts, key=lambda part: (last_pass.get(part, -1), last_run.get(part, -1)))
 
 
-def run_part(check: str, part: str) -> Run:
-    began, start, seed = datetime.now(UTC), time.monotonic(), random.randrange(10_001, SEED_MAX)
+def choose_seed(part: str, runs: list[Run]) -> int:
+    """A new seed would pass over a rare bug, and its failure would be forgotten after one night."""
+    own = [run for run in runs if run.part == part]
+    return own[-1].seed if own and own[-1].result == "failed" else random.randrange(10_001, SEED_MAX)
+
+
+def run_part(check: str, part: str, seed: int) -> Run:
+    began, start = datetime.now(UTC), time.monotonic()
     print(f"== {part}; to repeat it: CHECK_SEED={seed} ./check --long {part}", flush=True)
     last_line = ""
-    with subprocess.Popen([check, "--long", part], env={**os.environ, "CHECK_SEED": str(seed)},
+    with subprocess.Popen([*shlex.split(check), "--long", part], env={**os.environ, "CHECK_SEED": str(seed)},
                           stdout=subprocess.PIPE, text=True, errors="replace") as process:
         for last_line in process.stdout or ():
             print(last_line, end="", flush=True)
@@ -71,7 +79,7 @@ def run_parts(check: str, record: TextIO, minutes: int, parts: list[str]) -> lis
     for part in order_parts(parts, earlier):
         if runs and time.monotonic() + seconds.get(part, UNKNOWN_SECONDS) > deadline:
             continue
-        runs.append(run_part(check, part))
+        runs.append(run_part(check, part, choose_seed(part, earlier)))
         print(json.dumps(asdict(runs[-1])), file=record, flush=True)
     return runs
 

@@ -89,6 +89,34 @@ def test_a_nightly_run_takes_the_parts_that_passed_longest_ago_with_new_seeds(tm
     assert run(TOP / "check", "--nightly", "soon").returncode == 2
 
 
+def test_a_nightly_run_repeats_a_failed_seed_until_it_passes(tmp_path):
+    def night():
+        status = run(TOOLS / "nightly.py", check, record, "0", "a").returncode
+        return status, json.loads(record.read_text().splitlines()[-1])["seed"]
+    check, record, bug = tmp_path / "check", tmp_path / "record", tmp_path / "bug"
+    check.write_text(f'#!/bin/sh\necho "1 passed, 0 failed, 0 skipped"\n[ $CHECK_SEED != 5 ] || [ ! -e {bug} ]\n')
+    check.chmod(0o755)
+    record.write_text(json.dumps({"part": "a", "began": "", "seconds": 1, "seed": 5, "result": "failed"}) + "\n")
+    bug.touch()
+    assert night() == (1, 5)
+    bug.unlink()
+    assert night() == (0, 5)
+    assert night() != (0, 5)
+
+
+def test_a_strict_nightly_run_is_strict_in_its_parts(tmp_path):
+    shutil.copy(TOP / "check", tmp_path)
+    (tmp_path / "tools/build").mkdir(parents=True)
+    (tmp_path / "tools/build/install-packages.sh").touch()
+    (tmp_path / "part").write_text('#!/bin/sh\necho "called with $*"\n')
+    (tmp_path / "part").chmod(0o755)
+    # Once it has come to nightly.py, the script gives way to one that checks nothing.
+    (tmp_path / "tools/build/nightly.py").write_text(f'#!/bin/sh\nmv part check\nexec {TOOLS}/nightly.py "$@"\n')
+    (tmp_path / "tools/build/nightly.py").chmod(0o755)
+    done = run("env", f"CHECK_DIR={tmp_path}/out", tmp_path / "check", "--strict", "--nightly", "0")
+    assert "called with --strict --long lint\n" in done.stdout, done
+
+
 @pytest.fixture
 def select(tmp_path):
     """Selects with a build of two programs, of which one is made of src/sim/sim.c, and a script beside each."""
