@@ -41,3 +41,18 @@ tests_csim_run_LDADD = src/sim/libsim.a $(HOST_LIBS) $(AGENT_LIBS) $(WORKER_LIBS
 	src/base/libmutant.a src/base/libbase.a $(CODEC_LIBS) $(MSGPACK_LIBS)
 TESTS += tests/csim/run tests/csim/mutants.sh
 dist_noinst_SCRIPTS += tests/csim/mutants.sh
+
+if HAVE_CRITERION
+check_PROGRAMS += tests/csim/scripted/plays
+tests_csim_scripted_plays_SOURCES = %D%/scripted/plays.c tests/torture/mutant_env.c \
+	tests/unit/tier/test_owner_plan.c tests/unit/part/test_follower_lag.c tests/unit/group/test_share_group.c
+# With their planted bugs, as above.
+tests_csim_scripted_plays_SOURCES += src/controller/loss.c src/broker/coordinator/txn_barrier.c \
+	src/meta/restore_operations.c src/broker/tier/owner/plan.c src/group/share_stored.c
+tests_csim_scripted_plays_CPPFLAGS = $(AM_CPPFLAGS) -DMUTANTS
+tests_csim_scripted_plays_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion -Wno-unused-function
+tests_csim_scripted_plays_LDADD = src/broker/libtier.a $(STORE_LIBS) src/group/libgroup.a src/part/libpartm.a \
+	$(CONTROLLER_LIBS) src/ipc/libipc.a src/base/libmutant.a $(BASE_LIBS) $(CRITERION_LIBS)
+TESTS += tests/csim/scripted/run.sh
+endif
+dist_noinst_SCRIPTS += tests/csim/scripted/run.sh

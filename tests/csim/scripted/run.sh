@@ -1,0 +1,27 @@
+#!/bin/sh
+# run.sh - planted bugs that few seeds show. Each has a test that plays its order of events, and that must pass as the
+# sources are and fail with the bug.
+unset CRITERION_OUTPUTS
+status=0
+play() {	# play BUG TEST
+	MOLDAU_MUTANT=$1 tests/csim/scripted/plays --filter "$2" </dev/null 2>&1
+}
+while read -r bug test; do
+	if ! play NONE "$test"; then
+		echo "FAILED without a planted bug: $test"
+		status=1
+	elif play "$bug" "$test" >/dev/null; then
+		echo "MISSED: $bug: $test passes"
+		status=1
+	else
+		echo "found: $bug: $test"
+	fi
+done <<END
+REPLACES_ONE_REPLICA     loss/a_partition_that_begins_again_gets_all_its_replicas
+BARRIER_DRAINS_NOTHING   barrier/it_is_drained_when_the_earlier_commits_have_their_markers
+PLANNING_HOLDS_NO_POINT  operation/it_holds_every_point_until_it_has_chosen_one
+IGNORES_NEWER_CLAIM      owner_plan/each_situation_has_its_step
+PURGE_NOT_NOTICED        purge/a_follower_below_the_purge_offset_starts_again_once
+ADDED_STARTS_AT_END      share_group/only_partitions_that_were_added_start_at_offset_0
+END
+exit $status
