@@ -15,11 +15,11 @@
 struct channel;
 
 enum evidence {				/* what a partition says about the channel's position */
-		EVIDENCE_PENDING,
-		EVIDENCE_SAME, /* it has the last record */
-		EVIDENCE_NONE, /* that record has expired or was compacted away, or none was read */
-		EVIDENCE_SHORT, /* it ends before that record, as a deposed leader's may for a moment */
-		EVIDENCE_OTHER, /* it has something else at that offset */
+	EVIDENCE_PENDING,
+	EVIDENCE_SAME,			/* it has the last record */
+	EVIDENCE_NONE,			/* that record has expired or was compacted away, or none was read */
+	EVIDENCE_SHORT,			/* it ends before that record, as a deposed leader's may for a moment */
+	EVIDENCE_OTHER,			/* it has something else at that offset */
 };
 
 struct partition {

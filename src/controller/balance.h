@@ -35,9 +35,9 @@ enum balance_measure {
 #define BALANCE_ALL_MEASURES ((1u << BALANCE_MEASURES) - 1)
 
 enum balance_scope {			/* in each, leaderships move and filling disks are relieved */
-		     BALANCE_ALL_COPIES, /* somebody has asked for an even load now */
-		     BALANCE_NO_COPIES, /* the load may pass */
-		     BALANCE_PAYING_COPIES, /* BALANCE-5. The survey has mean rates, and logs weigh their mean_bytes. */
+	BALANCE_ALL_COPIES,		/* somebody has asked for an even load now */
+	BALANCE_NO_COPIES,		/* the load may pass */
+	BALANCE_PAYING_COPIES,		/* BALANCE-5. The survey has mean rates, and logs weigh their mean_bytes. */
 };
 
 struct balance_load {			/* of one broker */

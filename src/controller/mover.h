@@ -59,9 +59,9 @@ enum mover_readiness {
 };
 
 enum mover_order {			/* for a wave */
-		   MOVER_GO_ON,
-		   MOVER_ONLY_SHED, /* the copies that relieve no filling disk are cancelled */
-		   MOVER_STOP,
+	MOVER_GO_ON,
+	MOVER_ONLY_SHED,		/* the copies that relieve no filling disk are cancelled */
+	MOVER_STOP,
 };
 
 /* Whether moves may begin. If not, `why` gets a clause. */

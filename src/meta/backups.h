@@ -32,22 +32,22 @@
 enum backup_directory { BACKUP_TOPICS, BACKUP_INDEXED, BACKUP_BROKERS, BACKUP_PROGRESS, BACKUP_DIRECTORIES };
 
 enum restore_step {			/* sent */
-		    RESTORE_BEGIN,
-		    RESTORE_NODES,
-		    RESTORE_TOPIC,
-		    RESTORE_RELEASE,
-		    RESTORE_FINISH,
-		    RESTORE_REMOVE, /* for an operation of 0.6.0: it fails unless the topic has been deleted */
-		    RESTORE_EXCHANGE, /* the restored topic and the present one get each other's names */
-		    RESTORE_ABANDON, /* a take-back fails, since its point has expired */
+	RESTORE_BEGIN,
+	RESTORE_NODES,
+	RESTORE_TOPIC,
+	RESTORE_RELEASE,
+	RESTORE_FINISH,
+	RESTORE_REMOVE,			/* for an operation of 0.6.0: it fails unless the topic has been deleted */
+	RESTORE_EXCHANGE,		/* the restored topic and the present one get each other's names */
+	RESTORE_ABANDON,		/* a take-back fails, since its point has expired */
 };
 
 enum backup_phase {			/* of a broker in a round; stored. The next follows when all are in this */
-		    BACKUP_IDLE,
-		    BACKUP_NOTED, /* it has noted where its partitions start, and where the offsets' end */
-		    BACKUP_DRAINED, /* its commits wait at the barrier */
-		    BACKUP_CUT, /* it has noted where all its partitions start and end */
-		    BACKUP_STORED, /* its entries are in the quorum */
+	BACKUP_IDLE,
+	BACKUP_NOTED,			/* it has noted where its partitions start, and where the offsets' end */
+	BACKUP_DRAINED,			/* its commits wait at the barrier */
+	BACKUP_CUT,			/* it has noted where all its partitions start and end */
+	BACKUP_STORED,			/* its entries are in the quorum */
 };
 
 struct meta_backup_node {

@@ -22,13 +22,13 @@
 			   "Upgrade all nodes, and then run `moldau upgrade finalize`."
 
 enum meta_level {			/* stored; one for each release */
-		  META_LEVEL_BASIC = 1, /* commit 4e074fa */
-		  META_LEVEL_REPLICATION, /* commit bbd1bcb */
-		  META_LEVEL_TIERING, /* commit bbc9dade: tiered storage, mirrors, conditions in policies */
-		  META_LEVEL_BACKUPS, /* commit 6b50d36f: backups, adoption; the first one that is finalized */
-		  META_LEVEL_RESTORE_POINTS, /* commit 9b192879: restore points, handovers, history ids, ELECT-4 */
-		  META_LEVEL_STREAMS, /* release 0.6.0: streams groups, dead letters of share groups */
-		  META_LEVEL_EXCHANGES, /* release 0.7.0: topics that change names, or lie in another directory */
+	META_LEVEL_BASIC = 1,		/* commit 4e074fa */
+	META_LEVEL_REPLICATION,		/* commit bbd1bcb */
+	META_LEVEL_TIERING,		/* commit bbc9dade: tiered storage, mirrors, conditions in policies */
+	META_LEVEL_BACKUPS,		/* commit 6b50d36f: backups, adoption; the first one that is finalized */
+	META_LEVEL_RESTORE_POINTS,	/* commit 9b192879: restore points, handovers, history ids, ELECT-4 */
+	META_LEVEL_STREAMS,		/* release 0.6.0: streams groups, dead letters of share groups */
+	META_LEVEL_EXCHANGES,		/* release 0.7.0: topics that change names, or lie in another directory */
 };
 
 /*

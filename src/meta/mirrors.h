@@ -20,11 +20,11 @@
 #define MIRROR_DEFINITION_MAX (512 << 10)	/* bytes */
 
 enum mirror_state {			/* stored */
-		    MIRROR_ACTIVE,
-		    MIRROR_PROMOTING, /* all its topics count as MIRROR_TOPIC_PROMOTING */
-		    MIRROR_FORCED, /* all its topics are to be stopped */
-		    MIRROR_PROMOTED, /* all are writable, and nothing is copied */
-		    MIRROR_DELETING, /* as MIRROR_FORCED, and then it is removed */
+	MIRROR_ACTIVE,
+	MIRROR_PROMOTING,		/* all its topics count as MIRROR_TOPIC_PROMOTING */
+	MIRROR_FORCED,			/* all its topics are to be stopped */
+	MIRROR_PROMOTED,		/* all are writable, and nothing is copied */
+	MIRROR_DELETING,		/* as MIRROR_FORCED, and then it is removed */
 };
 
 enum promotion_end { PROMOTION_NOT_ENDED, PROMOTION_CANCELLED, PROMOTION_TIMED_OUT };	/* stored */

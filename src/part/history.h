@@ -28,9 +28,9 @@ struct part_history {			/* what a replica knows of the batches before some offse
 };
 
 enum part_kinship {			/* sent in Fetch responses */
-		    PART_SAME_HISTORY, /* also if neither ids nor batches can be compared */
-		    PART_OTHER_HISTORY,
-		    PART_NEEDS_DIGEST, /* the ids do not decide, and a digest is PART_DIGEST_UNREAD */
+	PART_SAME_HISTORY,		/* also if neither ids nor batches can be compared */
+	PART_OTHER_HISTORY,
+	PART_NEEDS_DIGEST,		/* the ids do not decide, and a digest is PART_DIGEST_UNREAD */
 };
 
 enum part_kinship part_compare_histories(struct part_history a, struct part_history b);

@@ -6,11 +6,11 @@
 #include "wire/health_gen.h"
 
 enum traffic_order {			/* `order` of the request */
-		     TRAFFIC_BY_BYTES,
-		     TRAFFIC_BY_REQUESTS,
-		     TRAFFIC_BY_ERRORS,
-		     TRAFFIC_BY_THROTTLED,
-		     TRAFFIC_ORDERS_N
+	TRAFFIC_BY_BYTES,
+	TRAFFIC_BY_REQUESTS,
+	TRAFFIC_BY_ERRORS,
+	TRAFFIC_BY_THROTTLED,
+	TRAFFIC_ORDERS_N
 };
 
 struct traffic_sum {			/* zero but for the arena is empty */

@@ -17,6 +17,8 @@ COLUMNS_MAX = 120
 BEFORE_COMMENT = re.compile(r"(?<=\S)[ \t]+(?=/\*)")
 LAYOUT = re.compile(r'[\s\\"]')
 SHORT_ENUM = re.compile(r"\benum\b[^{]*\{.*\}")
+# After such a comment, clang-format would indent the constants as far as the brace.
+ENUM_COMMENT = re.compile(r"^((?:typedef )?enum\b[^{]*\{)[ \t]+/\*.*\*/$")
 COMPARISON = re.compile(r"\s[<>]\s")
 
 
@@ -64,8 +66,10 @@ def format_lines(name: str, numbers: set[int]) -> tuple[list[str], list[str]]:
     ranges = [f"--lines={n}:{n}" for n in numbers if not SHORT_ENUM.search(before[n - 1])]
     if not ranges:
         return before, before
-    after = subprocess.check_output(["clang-format", *ranges, name], cwd=TOP, text=True)
-    written = {BEFORE_COMMENT.sub(" ", line): line for line in before}
+    given = [ENUM_COMMENT.sub(r"\1", line) for line in before]
+    after = subprocess.check_output(["clang-format", *ranges, f"--assume-filename={name}"], input="".join(given),
+                                    cwd=TOP, text=True)
+    written = {BEFORE_COMMENT.sub(" ", line): original for line, original in zip(given, before, strict=True)}
     lines = [line if line in before else written.get(BEFORE_COMMENT.sub(" ", line), line)
              for line in after.splitlines(keepends=True)]
     result: list[str] = []

@@ -5,9 +5,9 @@
 #include "host_settings.h"
 
 enum certificate_state {		/* from the best to the worst */
-			 CERTIFICATE_CURRENT,
-			 CERTIFICATE_OTHER, /* a daemon shows another one than the files have */
-			 CERTIFICATE_NO_RESPONSE,
+	CERTIFICATE_CURRENT,
+	CERTIFICATE_OTHER,		/* a daemon shows another one than the files have */
+	CERTIFICATE_NO_RESPONSE,
 };
 
 struct certificate_finding {

@@ -16,18 +16,18 @@ struct tier_job;
 typedef void tier_step(struct tier_job *job);
 
 enum tier_lane {			/* jobs of one lane never wait for those of another */
-		 TIER_LANE_CATALOG, /* needs no store */
-		 TIER_LANE_UPLOAD,
-		 TIER_LANE_UPKEEP, /* checks and expiries */
-		 TIER_LANE_SWEEP,
-		 TIER_LANE_RESTART,
-		 TIER_LANE_REPAIR,
-		 TIER_LANE_VERIFY, /* beside the replica's other job */
-		 TIER_LANE_BACKUP,
-		 TIER_LANE_BACKUP_UPKEEP, /* its rounds, sweeps and scrubs */
-		 TIER_LANE_BACKUP_LOCKS,
-		 TIER_LANE_DOWNLOAD, /* of a restore */
-		 TIER_LANES
+	TIER_LANE_CATALOG,		/* needs no store */
+	TIER_LANE_UPLOAD,
+	TIER_LANE_UPKEEP,		/* checks and expiries */
+	TIER_LANE_SWEEP,
+	TIER_LANE_RESTART,
+	TIER_LANE_REPAIR,
+	TIER_LANE_VERIFY,		/* beside the replica's other job */
+	TIER_LANE_BACKUP,
+	TIER_LANE_BACKUP_UPKEEP,	/* its rounds, sweeps and scrubs */
+	TIER_LANE_BACKUP_LOCKS,
+	TIER_LANE_DOWNLOAD,		/* of a restore */
+	TIER_LANES
 };
 
 struct tier_runner {			/* runs one job at a time */

@@ -17,17 +17,17 @@ struct group;
 struct shard;
 
 enum rebalance_cause {			/* in the order of their rows in proto/counters.def */
-		       REBALANCE_JOINED,
-		       REBALANCE_RETURNED, /* a join of a process that had left without saying why */
-		       REBALANCE_LEFT,
-		       REBALANCE_POLL_INTERVAL, /* it left, and gave that as its reason */
-		       REBALANCE_SESSION_TIMEOUT,
-		       REBALANCE_TIMEOUT, /* it did not take its part in a rebalance */
-		       REBALANCE_SUBSCRIPTION,
-		       REBALANCE_REQUESTED, /* a classic member joined again for another reason */
-		       REBALANCE_TOPICS, /* no member is the cause of this one and the next */
-		       REBALANCE_WRITE_FAILED,
-		       REBALANCE_CAUSES
+	REBALANCE_JOINED,
+	REBALANCE_RETURNED,		/* a join of a process that had left without saying why */
+	REBALANCE_LEFT,
+	REBALANCE_POLL_INTERVAL,	/* it left, and gave that as its reason */
+	REBALANCE_SESSION_TIMEOUT,
+	REBALANCE_TIMEOUT,		/* it did not take its part in a rebalance */
+	REBALANCE_SUBSCRIPTION,
+	REBALANCE_REQUESTED,		/* a classic member joined again for another reason */
+	REBALANCE_TOPICS,		/* no member is the cause of this one and the next */
+	REBALANCE_WRITE_FAILED,
+	REBALANCE_CAUSES
 };
 
 struct rebalance_event {

@@ -7,29 +7,29 @@
 #include "broker/agent/series/rates.h"
 
 enum series_source {			/* its argument; its labels */
-		     SOURCE_COUNTER, /* enum counter or enum tally */
-		     SOURCE_TIMES, /* a set of TIME_OF() */
-		     SOURCE_BROKER, /* enum broker_gauge */
-		     SOURCE_CONTROLLER, /* the same; 0 on all brokers but one, as in Kafka */
-		     SOURCE_ONLY_CONTROLLER, /* the same, but absent there */
-		     SOURCE_IDLE,
-		     SOURCE_IDLE_WORKERS, /* -; networkProcessor */
-		     SOURCE_IDENTITY, /* -; id, address */
-		     SOURCE_APIS, /* -; request */
-		     SOURCE_ERRORS, /* enum tally; error */
-		     SOURCE_LISTENERS, /* enum tally; listener */
-		     SOURCE_CONNECTIONS, /* -; listener, networkProcessor */
-		     SOURCE_TOPICS, /* enum traffic_kind; topic */
-		     SOURCE_PARTITION_COUNTS, /* -; topic. Only the controller has them */
-		     SOURCE_REPLICAS, /* enum replica_field; topic, partition. Those of this broker */
-		     SOURCE_PARTITIONS, /* the same, of leaders; the controller adds those without a leader */
-		     SOURCE_LOG_BYTES,
-		     SOURCE_POSITIONS, /* enum lag_field; the group, topic, partition */
-		     SOURCE_POSITION_SUMS, /* enum lag_field; the group, topic */
-		     SOURCE_POSITION_MAXIMA,
-		     SOURCE_LAG_COMPLETE,
-		     SOURCE_GROUP_STATES, /* enum group_filter */
-		     SOURCE_MEMBERS, /* -; the group */
+	SOURCE_COUNTER,			/* enum counter or enum tally */
+	SOURCE_TIMES,			/* a set of TIME_OF() */
+	SOURCE_BROKER,			/* enum broker_gauge */
+	SOURCE_CONTROLLER,		/* the same; 0 on all brokers but one, as in Kafka */
+	SOURCE_ONLY_CONTROLLER,		/* the same, but absent there */
+	SOURCE_IDLE,
+	SOURCE_IDLE_WORKERS,		/* -; networkProcessor */
+	SOURCE_IDENTITY,		/* -; id, address */
+	SOURCE_APIS,			/* -; request */
+	SOURCE_ERRORS,			/* enum tally; error */
+	SOURCE_LISTENERS,		/* enum tally; listener */
+	SOURCE_CONNECTIONS,		/* -; listener, networkProcessor */
+	SOURCE_TOPICS,			/* enum traffic_kind; topic */
+	SOURCE_PARTITION_COUNTS,	/* -; topic. Only the controller has them */
+	SOURCE_REPLICAS,		/* enum replica_field; topic, partition. Those of this broker */
+	SOURCE_PARTITIONS,		/* the same, of leaders; the controller adds those without a leader */
+	SOURCE_LOG_BYTES,
+	SOURCE_POSITIONS,		/* enum lag_field; the group, topic, partition */
+	SOURCE_POSITION_SUMS,		/* enum lag_field; the group, topic */
+	SOURCE_POSITION_MAXIMA,
+	SOURCE_LAG_COMPLETE,
+	SOURCE_GROUP_STATES,		/* enum group_filter */
+	SOURCE_MEMBERS,			/* -; the group */
 };
 
 #define TIME_OF(class) (1 << LATENCY_##class)

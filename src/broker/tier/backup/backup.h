@@ -12,10 +12,10 @@
 #include "meta/backups.h"
 
 enum backup_role {			/* of a partition */
-		   BACKUP_RECORDS,
-		   BACKUP_OFFSETS, /* of __consumer_offsets */
-		   BACKUP_TRANSACTIONS, /* of __transaction_state: only its leader is reported */
-		   BACKUP_RESTORING,
+	BACKUP_RECORDS,
+	BACKUP_OFFSETS,			/* of __consumer_offsets */
+	BACKUP_TRANSACTIONS,		/* of __transaction_state: only its leader is reported */
+	BACKUP_RESTORING,
 };
 
 struct backup_cut {			/* a partition as a round has found it */

@@ -11,13 +11,13 @@
 #define WINDOW_PERIOD_US UINT64_C(5000000)
 
 enum traffic_count {			/* workers of different releases exchange these; only append */
-		     COUNTED_BYTES_IN,
-		     COUNTED_BYTES_OUT,
-		     COUNTED_RECORDS_IN,
-		     COUNTED_REQUESTS,
-		     COUNTED_ERRORS,
-		     COUNTED_THROTTLED,
-		     COUNTED_N
+	COUNTED_BYTES_IN,
+	COUNTED_BYTES_OUT,
+	COUNTED_RECORDS_IN,
+	COUNTED_REQUESTS,
+	COUNTED_ERRORS,
+	COUNTED_THROTTLED,
+	COUNTED_N
 };
 
 struct window {				/* zero is empty */
