@@ -26,6 +26,16 @@ static struct str name_in(struct str directory)
 	return separator ? (struct str){ directory.p, (int32_t)(separator - directory.p) } : directory;
 }
 
+struct str meta_former_name(const struct meta_topic *t)
+{
+	struct str first = name_in(str_of(meta_topic_directory(t)));
+	struct str present = str_of(t->name);
+
+	if (first.len == NAME_BYTES_MAX)
+		present.len = min(present.len, NAME_BYTES_MAX);
+	return str_eq(first, present) ? STR("") : first;
+}
+
 struct meta_topic *meta_topic_by_directory(const struct meta *m, struct str directory)
 {
 	struct meta_topic *t = meta_topic(m, name_in(directory));

@@ -18,6 +18,8 @@ static inline const char *meta_topic_directory(const struct meta_topic *t)
 
 /* <name>+<id>, in `room`. A long name is cut. */
 struct str meta_make_directory(struct str name, const struct uuid *id, char room[META_NAME_MAX + 1]);
+/* The name that t has lost by an exchange, cut like a directory's; empty: it has lost none. */
+struct str meta_former_name(const struct meta_topic *t);
 /* NULL: no topic has it. */
 struct meta_topic *meta_topic_by_directory(const struct meta *m, struct str directory);
 /* The topic with this id, which has the name or has lost it by an exchange; NULL: it was deleted. */

@@ -17,6 +17,7 @@ static const struct cli_option options[] = {
 	{ "from", true, "ID", "all but status: the backup; delete removes all objects of its cluster" },
 	{ "at", true, "TIME", "verify: the last point before this time, and not the newest" },
 	{ "topic", true, "NAME", "points, verify, delete: only this topic; delete takes a deleted one" },
+	{ "force", false, NULL, "delete --topic: even if a topic that was taken back loses its earlier points" },
 	{ "since", true, "TIME", "undelete: the objects that were deleted or overwritten from this time on" },
 	{ "quorum", true, "HOST:PORT,...", "metadata: the quorum's nodes (default 127.0.0.1:9093, or $MOLDAU_QUORUM)" },
 	{ "tls-certificate", true, "FILE", "metadata: a broker's or node's, as PEM (or $MOLDAU_TLS_CERTIFICATE)" },
@@ -344,7 +345,8 @@ static int verify_backup(struct backup_session *session)
 static int delete_topic(struct kc *k, const struct cli *c)
 {
 	const char *what = "cannot delete the backup";
-	struct delete_backup_request q = { str_of(cli_value(c, "topic", NULL)) };
+	struct delete_backup_request q = { .topic = str_of(cli_value(c, "topic", NULL)),
+					   .is_forced = cli_has(c, "force") };
 	struct delete_backup_response r;
 	int status = admin_command_call(k, KC_ANY, KAFKA_DELETE_BACKUP, &q, &r, what);
 
@@ -498,6 +500,8 @@ int cmd_backup(int argc, char **argv)
 		return CLI_USAGE;
 	if (verb == VERB_DELETE && cli_has(&c, "topic") == cli_has(&c, "from"))
 		return admin_command_usage("delete needs either --topic NAME or --from ID", NULL);
+	if (cli_has(&c, "force") && (verb != VERB_DELETE || !cli_has(&c, "topic")))
+		return admin_command_usage("--force is for delete with --topic", NULL);
 	if (cli_has(&c, "at") && (verb != VERB_VERIFY || cli_time(&c, "at", 1) <= 0))
 		return admin_command_usage("--at is for verify, and takes a time after 1970", NULL);
 	if (cli_has(&c, "since") != (verb == VERB_UNDELETE) || cli_time(&c, "since", 1) <= 0)

@@ -7,6 +7,7 @@
 #include "meta/admin/exchange.h"
 #include "meta/admin/upgrade.h"
 #include "meta/deleted_topics.h"
+#include "meta/directories.h"
 #include "meta/level.h"
 #include "meta/mirrors.h"
 #include "meta/restore_operations.h"
@@ -136,6 +137,19 @@ void control_describe_backup(struct control *x, const struct uuid *cluster_id, s
 			ret->downloads[ret->downloads_n++] = describe_download(x, x->m->topics[i]);
 }
 
+/* Null: the user has asked for all that would be lost. */
+static struct str find_deletion_obstacle(struct control *x, const struct backup_topic *topic, bool is_forced)
+{
+	if (meta_operation_reading(x->m, topic))	/* BACKUP-18 */
+		return STR("A restore needs that backup. Wait until it has ended, or cancel it; "
+			   "see `moldau backup restores`.");
+	/* Whoever clears away a kept topic would take the earlier points of the topic that is in use. */
+	if (topic->former_name.len > 0 && !is_forced)
+		return control_text(x, "That backup also has the restore points of ", topic->former_name,
+				    " from before it was taken back. Let it expire, or add --force to lose them.");
+	return STR_NULL;
+}
+
 void control_delete_backup(struct control *x, const struct delete_backup_request *q, struct delete_backup_response *ret)
 {
 	struct meta_backup_range topics = meta_backup_list(x->m, BACKUP_TOPICS);
@@ -148,11 +162,12 @@ void control_delete_backup(struct control *x, const struct delete_backup_request
 		if (!meta_backup_decode(topics.v[i], &wire_backup_topic, x->arena, &topic) ||
 		    !str_eq(topic.name, q->topic) || (live && uuid_eq(&live->id, &topic.id)))
 			continue;
-		if (meta_operation_reading(x->m, &topic)) {	/* BACKUP-18 */
+		struct str obstacle = find_deletion_obstacle(x, &topic, q->is_forced);
+
+		if (obstacle.len > 0) {
 			x->ops_n = 0;
 			ret->error_code = KAFKA_POLICY_VIOLATION;
-			ret->error_message = STR("A restore needs that backup. Wait until it has ended, or cancel it; "
-						 "see `moldau backup restores`.");
+			ret->error_message = obstacle;
 			return;
 		}
 		topic.is_discarded = true;
@@ -186,6 +201,7 @@ static void describe_deleted_topic(struct control *x, const struct meta_topic *t
 
 	topic->id = t->id;
 	topic->name = str_of(t->name);
+	topic->former_name = meta_former_name(t);
 	topic->partitions = t->parts_n;
 	topic->replication_factor = (int16_t)meta_replication_factor(&t->parts[0]);
 	topic->retention_ms = conf.retention_ms;

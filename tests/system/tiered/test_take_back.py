@@ -68,6 +68,26 @@ def test_the_present_topic_is_kept_without_the_bucket_and_with_its_positions(tie
     assert (read(cluster, "orders"), read(cluster, "kept")) == ([], ALL)
 
 
+@pytest.mark.parametrize("wait_ms", [0, 600000])
+def test_clearing_the_kept_topic_away_leaves_the_earlier_points(tiered, wait_ms):
+    cluster, right, wrong = with_bad_record(tiered, settings=FAST | {"backup.wait.max.ms": wait_ms})
+    cluster.moldau(*BACK, "--at", right)
+    cluster.moldau("topics", "delete", "kept")
+    wait_for("the deleted topic", lambda: [t["name"] for t in as_json(cluster, "backup", "status")["deleted_topics"]
+                                           if not t["awaits_point"]] == ["kept"], 60)
+    status, said = outcome(cluster, "backup", "delete", "--topic", "kept")
+    assert status == 1 and "restore points of orders" in said and "--force" in said
+    cluster.moldau("restore", "--topic", "orders", "--until", wrong, "--as", "then", "--accept-loss")
+    assert read(cluster, "then") == ALL
+    cluster.moldau("backup", "delete", "--topic", "kept", "--force")
+    assert as_json(cluster, "backup", "status")["deleted_topics"] == []
+    assert read(cluster, "orders") == GOOD
+
+    wait_backed_up(cluster)
+    cluster.moldau("topics", "delete", "orders")
+    cluster.moldau("backup", "delete", "--topic", "orders")
+
+
 def test_running_clients_are_refused_or_fenced(tiered):
     cluster = tiered(settings=FAST)
     cluster.create_topic("orders")

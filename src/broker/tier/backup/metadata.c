@@ -180,6 +180,7 @@ static bool describe_topic(struct round *r, const struct meta_topic *from, struc
 	*topic = (struct backup_topic){
 		.id = from->id,
 		.name = str_of(from->name),
+		.former_name = meta_former_name(from),
 		.partitions = from->parts_n,
 		.indexed_partitions = topic->indexed_partitions,
 		.restored_epoch = topic->restored_epoch,
