@@ -60,7 +60,8 @@ struct call_type {
 
 static const struct call_type call_types[] = {
 	{ READS("Metadata", METADATA, 9), .shows = TOPIC("DescribeTopic", "topics.name"), .fixed = NO_AUTO_CREATE },
-	{ READS("TopicIds", METADATA, 10), .shows = TOPIC("DescribeTopic", "topics.name"), .fixed = NO_AUTO_CREATE },
+	{ READS("TopicIds", METADATA, 10), .shows = TOPIC("DescribeTopic", "topics.name"), .fixed = NO_AUTO_CREATE,
+	  .render = summary_render_ids, .rendered_depth = 1 },
 	{ READS("DescribeCluster", DESCRIBE_CLUSTER, 0), .fixed = "{\"include_cluster_authorized_operations\":false}" },
 	{ READS("DescribeAllBrokers", DESCRIBE_CLUSTER, 2), .version_min = 2,
 	  .fixed = "{\"include_cluster_authorized_operations\":false,\"include_fenced_brokers\":true}" },

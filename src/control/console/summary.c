@@ -29,6 +29,22 @@ json_t *summary_render_topics(const void *response, const json_t *call)
 	return json_pack("{s:o}", "topics", topics);
 }
 
+json_t *summary_render_ids(const void *response, const json_t *call)
+{
+	const struct metadata_response *metadata = response;
+	json_t *topics = json_array();
+	char id[UUID_TEXT + 1];
+
+	(void)call;
+	for (int32_t i = 0; i < metadata->topics_n; i++) {
+		json_t *name = records_text_to_json(metadata->topics[i].name);
+
+		uuid_text(&metadata->topics[i].topic_id, id);
+		json_array_append_new(topics, json_pack("{s:o, s:s}", "name", name, "topic_id", id));
+	}
+	return json_pack("{s:o}", "topics", topics);
+}
+
 static json_t *render_size(const struct describe_log_dirs_response_describe_log_dirs_topic *topic)
 {
 	json_t *tier = json_array();	/* [partition, bytes]: all replicas of a partition share them */

@@ -6,6 +6,8 @@
 
 /* From Metadata: { topics: [{ name, internal, partitions, replicas, underReplicated, offline }] }. */
 json_t *summary_render_topics(const void *response, const json_t *call);
+/* From Metadata 10 or later: { topics: [{ name, topic_id }] }. */
+json_t *summary_render_ids(const void *response, const json_t *call);
 /* From DescribeLogDirs: { topics: [{ name, bytes }] }. A name repeats if the topic is in several directories. */
 json_t *summary_render_sizes(const void *response, const json_t *call);
 
