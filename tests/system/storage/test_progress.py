@@ -41,7 +41,7 @@ int fdatasync(int fd) { hold(fd, "sync"); return syscall(SYS_fdatasync, fd); }
 int fsync(int fd) { hold(fd, "sync"); return syscall(SYS_fsync, fd); }
 int close(int fd) { hold(fd, "close"); return syscall(SYS_close, fd); }
 """
-BULK_PARTITIONS = 20        # more than a lane has threads
+BULK_PARTITIONS = 36        # more than a lane has threads (SYNC_THREADS)
 LARGE = batch(bytes(600_000))
 
 
@@ -55,14 +55,18 @@ def holding_fixture(monkeypatch):
 
 def test_small_records_pass_bulk_syncs_and_checkpoints(holding):
     cluster, held = holding
+
+    def count_waits():
+        return cluster.brokers[1].metrics()['moldau_limit_reached_total{limit="disk_threads"}']
+
+    waits_of_creation = count_waits()
     held.mkdir()
     for partition in range(BULK_PARTITIONS):
         produce(cluster, "bulk", partition, LARGE, acks=1)
     for mark in "sync-bulk", "sync-checkpoint", "sync-directory":
         wait_for(mark, (held / mark).exists, 60)
         produce(cluster, "orders")
-    wait_for("the waiting syncs are counted",
-             lambda: cluster.brokers[1].metrics()['moldau_limit_reached_total{limit="disk_threads"}'] > 0)
+    wait_for("the waiting syncs are counted", lambda: count_waits() > waits_of_creation)
     wait_for("they are logged", lambda: "requests to the disk wait for a thread" in cluster.brokers[1].log())
 
 
