@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <string.h>
 
+#include "backup/backups.h"
 #include "careless/careless.h"
 
 static struct {
@@ -331,6 +332,8 @@ void faults_choose(void)
 
 void faults_start(void)
 {
+	if (backups.misses_tombstones)	/* a new leader would upload the partition again, and hide what was missed */
+		return;
 	world.point_kill_ppm = faults.point_kill_ppm;
 	world.preempt_ppm = faults.preempt_ppm;
 	world.net.faults.reset_ppm = faults.reset_ppm;

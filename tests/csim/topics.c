@@ -50,6 +50,13 @@ static void choose_cleanup(struct topic *t)
 				  RETENTION_MS_MIN + (int32_t)random_between(100, one_in(2) ? 500 : 3000) :
 				  -1;
 	t->purged = t->deletes && one_in(2);
+	if (!backups.misses_tombstones)
+		return;
+	t->compacted = true;
+	t->deletes = t->purged = false;
+	t->delete_retention_ms = 0;
+	t->segment_ms = 100;
+	t->retention_ms = -1;
 }
 
 void topic_choose(struct topic *t, uint32_t number)

@@ -7,7 +7,7 @@
 
 struct backups backups;
 
-static struct sim_event disaster, loss;
+static struct sim_event disaster, loss, outage;
 
 const char *backups_settings(void)
 {
@@ -18,7 +18,7 @@ const char *backups_settings(void)
 	backups.retention_ms = one_in(3) ? BACKUPS_WEEK_MS : (uint32_t)random_between(500, 6000);
 	snprintf(settings, sizeof settings, "backup.interval.ms=%u\nbackup.retention.ms=%u\n%s",
 		 200U << random_below(4), backups.retention_ms,
-		 backups.retention_ms % 2 == 1 ? "backup.wait.max.ms=0\n" : "");
+		 backups.retention_ms % 2 == 1 || backups.misses_tombstones ? "backup.wait.max.ms=0\n" : "");
 	return settings;
 }
 
@@ -45,10 +45,23 @@ static void lose_object(struct sim_event *e)
 	sim_at(&world.sim, e, random_between(10 * MS, 2 * SECONDS));
 }
 
+static void keep_store_down(struct sim_event *e)
+{
+	if (world.phase != PHASE_FAULTS)
+		return;
+	bucket.faults.down = true;
+	sim_at(&world.sim, e, 10 * MS);
+}
+
 void backups_on_phase(void)
 {
 	if (!backups.is_used || world.phase != PHASE_FAULTS)
 		return;
+	if (backups.misses_tombstones) {
+		outage.run = keep_store_down;
+		sim_at(&world.sim, &outage, 3 * SECONDS);
+		return;
+	}
 	disaster.run = on_disaster;
 	loss.run = lose_object;
 	if (careless.kind == CARELESS_NONE && !one_in(3))

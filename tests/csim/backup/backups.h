@@ -19,6 +19,7 @@
 
 struct backups {
 	bool is_used;
+	bool misses_tombstones;		/* they come and go while the store is down, which few seeds show by chance */
 	bool is_due;			/* the disaster */
 	bool has_struck;
 	bool has_goal;			/* the faults are over, and the backup is to catch up */
