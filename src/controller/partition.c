@@ -282,6 +282,17 @@ static int32_t report_rank(const struct meta_part *p, int32_t id)
 	return p->former.n;
 }
 
+bool partition_awaits_earlier_report(const struct meta_part *p, const struct meta *m, int32_t id)
+{
+	for (int32_t i = 0; i < p->replicas.n; i++) {
+		int32_t other = p->replicas.v[i];
+
+		if (report_rank(p, other) < report_rank(p, id) && is_alive(m, other) && partition_awaits_report(p, other))
+			return true;
+	}
+	return false;
+}
+
 /*
  * A replica that was a candidate later than another had every committed record that the other has. So the other must
  * show that its log continues this one. If its report stayed, a tail that was never committed could outdo committed

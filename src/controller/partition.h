@@ -30,6 +30,8 @@ bool partition_drop_candidate(struct meta_part *p, int32_t id);
 void partition_confirm_copies(struct meta_part *p, int32_t copies);
 /* Whether the election needs this replica's report now. */
 bool partition_awaits_report(const struct meta_part *p, int32_t id);
+/* Whether a replica that must report before this one is alive, and has not yet. */
+bool partition_awaits_earlier_report(const struct meta_part *p, const struct meta *m, int32_t id);
 /* Before the replica compares its log with the longest: those that must report after it will do so again. */
 void partition_begin_report(struct meta_part *p, int32_t id);
 /* A replica tells where its log ends. One that is no candidate gives 0, unless its log continues the longest one. */

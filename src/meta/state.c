@@ -465,7 +465,6 @@ static int apply_part(struct meta *m, struct str name, struct str number, const 
 		m->highest_leader_epoch = v.leader_epoch;
 	v.slot = t->parts[p].slot;
 	v.pending_us = t->parts[p].pending_us;
-	v.leaderless_us = t->parts[p].leaderless_us;
 	v.handover_ms = v.hands_over && v.leader == t->parts[p].leader ? t->parts[p].handover_ms : 0;
 	t->parts[p] = v;
 	return OK;

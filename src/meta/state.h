@@ -109,7 +109,7 @@ struct meta_part {
 	int32_t version;		/* of the node; -1: not there yet */
 	uint32_t slot;			/* written by the agent; UINT32_MAX: none */
 	uint64_t pending_us;		/* written by the agent: since when it waits for this replica; 0: it does not */
-	uint64_t leaderless_us;		/* written by the agent: since when there is no leader; 0: there is one */
+	uint64_t leaderless_us;		/* written by the agent: since when it is leaderless and unchanged, or 0 */
 	uint64_t handover_ms;		/* written by the controller: since when the handover is urgent; 0: it is not */
 	bool reviewed;			/* written by the agent: it may have to propose a change */
 };

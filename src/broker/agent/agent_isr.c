@@ -22,6 +22,7 @@
 #define CONFLICT_US 10000		/* for the feed to bring what the batch conflicted with */
 #define JOIN_TIMEOUT_MS 2000		/* a joining follower holds back the high watermark no longer than this */
 #define UNCLEAN_DELAY_US 1000000	/* for the reports of log ends to arrive first */
+#define REPORT_DELAY_US (UNCLEAN_DELAY_US / 2)
 #define SILENCE_MS 3000			/* of a follower that holds up writes; at least */
 #define PAUSE_MS 1000			/* the same where its disk is known to be slow */
 #define REPORTS_MS 5000			/* for followers to report a leader that they cannot reach */
@@ -305,6 +306,17 @@ static void report_restored_log(struct agent *a, struct meta_part *p, const stru
 		partition_report_restored_log(p, a->env->node_id, &log);
 }
 
+/*
+ * A report out of order makes all begin again. If the last of three replicas were always quicker than the second, the
+ * partition would never get a leader. The wait has a limit, because a failed replica on a live broker does not report.
+ */
+static bool must_report_later(const struct scan *s, const struct meta_part *p)
+{
+	if (s->now_us - p->leaderless_us >= REPORT_DELAY_US)
+		return false;
+	return partition_awaits_earlier_report(p, s->a->m, s->a->env->node_id);
+}
+
 static void review_leaderless(struct scan *s, struct meta_part *p, const struct image_conf *conf,
 			      const struct part_view *view)
 {
@@ -315,7 +327,10 @@ static void review_leaderless(struct scan *s, struct meta_part *p, const struct 
 	if (partition_is_reset(p)) {	/* never uncleanly: that setting is the copy's too */
 		report_restored_log(a, p, view);
 	} else if (partition_awaits_report(p, self) && (has_copy || !partition_is_candidate(p, self))) {
-		report_log(a, p, view);
+		if (must_report_later(s, p))
+			s->again = true;
+		else
+			report_log(a, p, view);
 	} else if (conf->unclean_election && s->now_us - p->leaderless_us >= UNCLEAN_DELAY_US &&
 		   partition_clean_leader(p, a->m) < 0 && partition_unclean_leader(p, a->m) == self) {
 		partition_elect_unclean(p, self);

@@ -104,6 +104,23 @@ Test(elections, former_members_compare_their_logs_in_the_reverse_order_of_leavin
 	cr_assert_eq(report(1, 0), 2, "the log of 1 does not continue that of 2");
 }
 
+Test(elections, reports_end_although_the_last_in_order_is_always_the_quickest)
+{
+	const int32_t quickest_first[] = { 1, 2, 3 };
+	int32_t leader = -1;
+
+	open_partition(IDS(1, 2, 3, 4), 2, META_LEVEL_RESTORE_POINTS);
+	partition_remove_from_isr(&p, 1);
+	partition_remove_from_isr(&p, 2);
+	lose_all_power();
+	apply(&bed, true, STR("/brokers/ids/4"), BYTES_NULL, 0);
+	for (int round = 0; round < 3; round++)
+		for (const int32_t *id = quickest_first; id < quickest_first + 3; id++)
+			if (partition_awaits_report(&p, *id) && !partition_awaits_earlier_report(&p, bed.m, *id))
+				leader = report(*id, 10);
+	cr_assert_eq(leader, 3);
+}
+
 Test(elections, a_former_member_that_lost_its_disk_does_not_count)
 {
 	open_partition(IDS(1, 2, 3), 2, META_LEVEL_RESTORE_POINTS);
