@@ -20,6 +20,7 @@ done <<END
 REPLACES_ONE_REPLICA     loss/a_partition_that_begins_again_gets_all_its_replicas
 BARRIER_DRAINS_NOTHING   barrier/it_is_drained_when_the_earlier_commits_have_their_markers
 PLANNING_HOLDS_NO_POINT  operation/it_holds_every_point_until_it_has_chosen_one
+SWEEP_IGNORES_SEQUENCE   sweep/it_deletes_nothing_that_a_commit_can_still_name
 IGNORES_NEWER_CLAIM      owner_plan/each_situation_has_its_step
 PURGE_NOT_NOTICED        purge/a_follower_below_the_purge_offset_starts_again_once
 ADDED_STARTS_AT_END      share_group/only_partitions_that_were_added_start_at_offset_0
