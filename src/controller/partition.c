@@ -287,7 +287,9 @@ bool partition_awaits_earlier_report(const struct meta_part *p, const struct met
 	for (int32_t i = 0; i < p->replicas.n; i++) {
 		int32_t other = p->replicas.v[i];
 
-		if (report_rank(p, other) < report_rank(p, id) && is_alive(m, other) && partition_awaits_report(p, other))
+		if (report_rank(p, other) >= report_rank(p, id))
+			continue;
+		if (is_alive(m, other) && partition_awaits_report(p, other))
 			return true;
 	}
 	return false;

@@ -10,7 +10,7 @@ Test(loss, a_partition_that_begins_again_gets_all_its_replicas)
 {
 	struct survey_broker brokers[6];
 	struct survey survey = { .brokers = brokers, .brokers_n = 6 };
-	struct survey_partition partition = { .topic = STR("t"), .leader = -1, .replicas = { .v = { 1, 2, 3 }, .n = 3 } };
+	struct survey_partition partition = { .topic = STR("t"), .leader = -1, .replicas = { { 1, 2, 3 }, 3 } };
 	struct loss loss = { .broker = 1, .is_gone = true };
 	struct survey_call call;
 
