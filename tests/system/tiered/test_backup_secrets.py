@@ -72,7 +72,7 @@ def test_the_points_before_a_take_back_go_with_the_backup_of_the_kept_topic(tier
     wait_backed_up(cluster)
     cluster.moldau("topics", "delete", "kept")
     cluster.moldau("topics", "restore", "orders", "--at", right, "--as", "earlier")
-    cluster.moldau("backup", "delete", "--topic", "kept")
+    cluster.moldau("backup", "delete", "--topic", "kept", "--force")
     wait_erased(cluster, b"bad payload")
     cluster.moldau("topics", "restore", "orders", "--at", now(), "--as", "later")
     assert read(cluster, "earlier") == read(cluster, "later") == GOOD
