@@ -81,5 +81,6 @@ for mutant in $(sed -n 's/.*[^a-z_]mutant(\([A-Z_]*\)).*/\1/p' src/part/*.c src/
 	case " $damaged " in *" $mutant "*) continue ;; esac
 	{ list; compacted; journaled; journaled_compacted; } | grep -q "^$mutant " ||
 		grep -q "\"$mutant\"" tests/sim/directed.c ||
-		grep -q "$mutant" tests/torture/*.sh tests/csim/mutants.sh || { echo "UNSOUGHT: $mutant"; exit 1; }
+		grep -q "$mutant" tests/torture/*.sh tests/csim/mutants.sh tests/csim/scripted/run.sh ||
+		{ echo "UNSOUGHT: $mutant"; exit 1; }
 done
