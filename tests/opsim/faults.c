@@ -285,6 +285,7 @@ static void step_volume(const struct machine *m, struct volume *volume)
 	note("operator: %s a volume of %s", volume->stranded ? "deletes the claim of" : "repairs", m->name);
 	volume->terminating |= volume->stranded;
 	volume->has_finalizer &= !volume->stranded;
+	volume->is_exposed &= !volume->stranded;	/* its loss is now the choice of the operator */
 	volume->corrupt = false;
 	volume->repair_ms = 0;
 }
