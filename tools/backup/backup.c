@@ -17,7 +17,6 @@ static const struct cli_option options[] = {
 	{ "from", true, "ID", "all but status: the backup; delete removes all objects of its cluster" },
 	{ "at", true, "TIME", "verify: the last point before this time, and not the newest" },
 	{ "topic", true, "NAME", "points, verify, delete: only this topic; delete takes a deleted one" },
-	{ "force", false, NULL, "delete --topic: even if a topic that was taken back loses its earlier points" },
 	{ "since", true, "TIME", "undelete: the objects that were deleted or overwritten from this time on" },
 	{ "quorum", true, "HOST:PORT,...", "metadata: the quorum's nodes (default 127.0.0.1:9093, or $MOLDAU_QUORUM)" },
 	{ "tls-certificate", true, "FILE", "metadata: a broker's or node's, as PEM (or $MOLDAU_TLS_CERTIFICATE)" },
@@ -342,20 +341,38 @@ static int verify_backup(struct backup_session *session)
 
 /* ---- delete ---- */
 
+static void print_kept_backup(struct str topic, struct str former_name)
+{
+	printable_line(stdout, "The records of %s stay in the store until they expire, since %.*s needs them for its "
+			       "restore points from before it was taken back.",
+		       topic.p, (int)former_name.len, former_name.p);
+	printable_line(stdout, "To remove them with those points, run `moldau backup delete --topic %.*s`.",
+		       (int)former_name.len, former_name.p);
+}
+
 static int delete_topic(struct kc *k, const struct cli *c)
 {
 	const char *what = "cannot delete the backup";
-	struct delete_backup_request q = { .topic = str_of(cli_value(c, "topic", NULL)),
-					   .is_forced = cli_has(c, "force") };
+	struct delete_backup_request q = { str_of(cli_value(c, "topic", NULL)) };
 	struct delete_backup_response r;
 	int status = admin_command_call(k, KC_ANY, KAFKA_DELETE_BACKUP, &q, &r, what);
 
 	if (status != CLI_OK)
 		return status;
+	if (r.error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
+		cli_error("cannot delete the backup: error 3 UNKNOWN_TOPIC_OR_PARTITION",
+			  "the backup has no deleted topic of this name",
+			  "\"moldau backup status\" lists the deleted topics that have a backup");
+		return CLI_FAILED;
+	}
 	if (r.error_code != KAFKA_NONE)
 		return kc_refused(what, r.error_code, r.error_message);
 	if (cli_json(c))
-		cli_print_json(json_pack("{so sb}", "topic", str_to_json(q.topic), "deleted", true), JSON_INDENT(2));
+		cli_print_json(json_pack("{so sb so}", "topic", str_to_json(q.topic), "deleted", true, "kept_under",
+					 r.kept_under.len > 0 ? str_to_json(r.kept_under) : json_null()),
+			       JSON_INDENT(2));
+	else if (r.kept_under.len > 0)
+		print_kept_backup(q.topic, r.kept_under);
 	else
 		printable_line(stdout, "The backup of %s is being deleted.", q.topic.p);
 	return CLI_OK;
@@ -500,8 +517,6 @@ int cmd_backup(int argc, char **argv)
 		return CLI_USAGE;
 	if (verb == VERB_DELETE && cli_has(&c, "topic") == cli_has(&c, "from"))
 		return admin_command_usage("delete needs either --topic NAME or --from ID", NULL);
-	if (cli_has(&c, "force") && (verb != VERB_DELETE || !cli_has(&c, "topic")))
-		return admin_command_usage("--force is for delete with --topic", NULL);
 	if (cli_has(&c, "at") && (verb != VERB_VERIFY || cli_time(&c, "at", 1) <= 0))
 		return admin_command_usage("--at is for verify, and takes a time after 1970", NULL);
 	if (cli_has(&c, "since") != (verb == VERB_UNDELETE) || cli_time(&c, "since", 1) <= 0)

@@ -88,6 +88,12 @@ static struct describe_backup_response_download describe_download(struct control
 	return d;
 }
 
+/* The name under which a deleted topic's backup is listed and deleted. */
+static struct str listed_name(const struct backup_topic *topic)
+{
+	return topic->is_under_former_name ? topic->former_name : topic->name;
+}
+
 void control_describe_backup(struct control *x, const struct uuid *cluster_id, struct describe_backup_response *ret)
 {
 	const struct backup_state *state = meta_backup_state(x->m);
@@ -130,24 +136,23 @@ void control_describe_backup(struct control *x, const struct uuid *cluster_id, s
 		if (meta_backup_decode(topics.v[i], &wire_backup_topic, x->arena, &topic) && topic.deleted_ms > 0 &&
 		    !topic.is_discarded && !meta_topic_internal(topic.name))
 			ret->deleted_topics[ret->deleted_topics_n++] = (struct describe_backup_response_deleted_topic){
-				control_text(x, "", topic.name, ""), topic.deleted_ms, topic.keep_until_ms > x->now_ms
+				control_text(x, "", listed_name(&topic), ""), topic.deleted_ms,
+				topic.keep_until_ms > x->now_ms
 			};
 	for (uint32_t i = 0; i < x->m->topics_n; i++)
 		if (topic_is_restoring(x->m->topics[i]->mirror))
 			ret->downloads[ret->downloads_n++] = describe_download(x, x->m->topics[i]);
 }
 
-/* Null: the user has asked for all that would be lost. */
-static struct str find_deletion_obstacle(struct control *x, const struct backup_topic *topic, bool is_forced)
+static void discard_backup(struct control *x, struct backup_topic *topic, struct delete_backup_response *ret)
 {
-	if (meta_operation_reading(x->m, topic))	/* BACKUP-18 */
-		return STR("A restore needs that backup. Wait until it has ended, or cancel it; "
-			   "see `moldau backup restores`.");
-	/* Whoever clears away a kept topic would take the earlier points of the topic that is in use. */
-	if (topic->former_name.len > 0 && !is_forced)
-		return control_text(x, "That backup also has the restore points of ", topic->former_name,
-				    " from before it was taken back. Let it expire, or add --force to lose them.");
-	return STR_NULL;
+	if (topic->former_name.len <= 0 || topic->is_under_former_name) {
+		topic->is_discarded = true;
+		return;
+	}
+	/* Whoever clears away a kept topic would otherwise take the earlier points of the topic that is in use. */
+	topic->is_under_former_name = true;
+	ret->kept_under = copy_text(x, topic->former_name);
 }
 
 void control_delete_backup(struct control *x, const struct delete_backup_request *q, struct delete_backup_response *ret)
@@ -160,17 +165,19 @@ void control_delete_backup(struct control *x, const struct delete_backup_request
 	wire_init(&wire_delete_backup_response, ret);
 	for (uint32_t i = 0; i < topics.n && !control_full(x); i++) {
 		if (!meta_backup_decode(topics.v[i], &wire_backup_topic, x->arena, &topic) ||
-		    !str_eq(topic.name, q->topic) || (live && uuid_eq(&live->id, &topic.id)))
+		    !str_eq(listed_name(&topic), q->topic))
 			continue;
-		struct str obstacle = find_deletion_obstacle(x, &topic, q->is_forced);
-
-		if (obstacle.len > 0) {
+		/* Until the next round, a kept topic's node has the name that the topic has lost. */
+		if (meta_topic_once_named(x->m, topic.name, &topic.id))
+			continue;
+		if (meta_operation_reading(x->m, &topic)) {	/* BACKUP-18 */
 			x->ops_n = 0;
 			ret->error_code = KAFKA_POLICY_VIOLATION;
-			ret->error_message = obstacle;
+			ret->error_message = STR("A restore needs that backup. Wait until it has ended, or cancel it; "
+						 "see `moldau backup restores`.");
 			return;
 		}
-		topic.is_discarded = true;
+		discard_backup(x, &topic, ret);
 		meta_put_backup(&value, &wire_backup_topic, &topic);
 		control_op(x, META_SET, copy_path(x, topics.v[i]), &value, topics.v[i]->version);
 	}

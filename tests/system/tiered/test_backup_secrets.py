@@ -66,13 +66,14 @@ def test_the_old_records_of_a_topic_that_stays_are_erased(tiered):
     assert is_stored(cluster, b"record of other") and read(cluster, "erased") == [(0, b"record of erased")]
 
 
-def test_the_points_before_a_take_back_go_with_the_backup_of_the_kept_topic(tiered):
+def test_the_points_before_a_take_back_can_be_erased(tiered):
     cluster, right, _ = with_bad_record(tiered)
     cluster.moldau("topics", "restore", "orders", "--at", right, "--yes", "--keep-as", "kept")
     wait_backed_up(cluster)
     cluster.moldau("topics", "delete", "kept")
     cluster.moldau("topics", "restore", "orders", "--at", right, "--as", "earlier")
-    cluster.moldau("backup", "delete", "--topic", "kept", "--force")
+    cluster.moldau("backup", "delete", "--topic", "kept")
+    cluster.moldau("backup", "delete", "--topic", "orders")
     wait_erased(cluster, b"bad payload")
     cluster.moldau("topics", "restore", "orders", "--at", now(), "--as", "later")
     assert read(cluster, "earlier") == read(cluster, "later") == GOOD

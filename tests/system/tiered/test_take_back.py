@@ -72,14 +72,18 @@ def test_the_present_topic_is_kept_without_the_bucket_and_with_its_positions(tie
 def test_clearing_the_kept_topic_away_leaves_the_earlier_points(tiered, wait_ms):
     cluster, right, wrong = with_bad_record(tiered, settings=FAST | {"backup.wait.max.ms": wait_ms})
     cluster.moldau(*BACK, "--at", right)
+    assert "The topic exists" in outcome(cluster, "backup", "delete", "--topic", "orders")[1]
     cluster.moldau("topics", "delete", "kept")
     wait_for("the deleted topic", lambda: [t["name"] for t in as_json(cluster, "backup", "status")["deleted_topics"]
                                            if not t["awaits_point"]] == ["kept"], 60)
-    status, said = outcome(cluster, "backup", "delete", "--topic", "kept")
-    assert status == 1 and "restore points of orders" in said and "--force" in said
+    assert as_json(cluster, "backup", "delete", "--topic", "kept") == {"topic": "kept", "deleted": True,
+                                                                       "kept_under": "orders"}
+    assert "no deleted topic" in outcome(cluster, "backup", "delete", "--topic", "kept")[1]
+    wait_backed_up(cluster)
+    assert [t["name"] for t in as_json(cluster, "backup", "status")["deleted_topics"]] == ["orders"]
     cluster.moldau("restore", "--topic", "orders", "--until", wrong, "--as", "then", "--accept-loss")
     assert read(cluster, "then") == ALL
-    cluster.moldau("backup", "delete", "--topic", "kept", "--force")
+    assert as_json(cluster, "backup", "delete", "--topic", "orders")["kept_under"] is None
     assert as_json(cluster, "backup", "status")["deleted_topics"] == []
     assert read(cluster, "orders") == GOOD
 
