@@ -26,6 +26,11 @@ bool update_lists_node(const struct operation *op, const struct node *node)
 	return has_name(operation_get_restarts(op), node);
 }
 
+bool update_found_stale(const struct operation *op, const struct node *node)
+{
+	return node_get_stale(node) && has_name(operation_get_stale_before(op), node);
+}
+
 bool update_changes_settings(const struct operation *op)
 {
 	return !json_is_false(operation_get_changes_settings(op));
@@ -82,8 +87,7 @@ static void revert_spec(struct operation *op)
 	json_t *restarts = json_array();
 
 	for (struct node *node = op->cluster->nodes; node; node = node->next) {
-		bool stale = node == unproven || may_have_new_settings(op, node) ||
-			     (node_get_stale(node) && has_name(operation_get_stale_before(op), node));
+		bool stale = node == unproven || may_have_new_settings(op, node) || update_found_stale(op, node);
 
 		if (update_lists_node(op, node))
 			forget_failures(node);

@@ -97,6 +97,19 @@ static struct node *choose_next_node(const struct cluster *cluster)
 	return unready.node && node_get_stale(unready.node) ? unready.node : update_find_stale_node(cluster);
 }
 
+static struct node *choose_next_for_update(const struct operation *op)
+{
+	struct node *unproven = trial_find_unproven(op);
+
+	if (unproven && node_get_stale(unproven))
+		return unproven;
+	/* An earlier change may be what keeps this node down. Tried elsewhere, a bad one would cost a second node. */
+	for (struct node *node = op->cluster->nodes; node; node = node->next)
+		if (update_found_stale(op, node) && !node->serving)
+			return node;
+	return choose_next_node(op->cluster);
+}
+
 static struct unready_node find_obstacle(const struct cluster *cluster, struct node *next)
 {
 	struct launcher *launcher = cluster->control->launcher;
@@ -134,8 +147,7 @@ static bool waits_for_clients(const struct operation *op, const struct node *nex
 
 static enum step_result restart_next_node(struct operation *op)
 {
-	struct node *unproven = trial_find_unproven(op);
-	struct node *next = unproven && node_get_stale(unproven) ? unproven : choose_next_node(op->cluster);
+	struct node *next = choose_next_for_update(op);
 	bool is_admitted = !next || trial_admit(op, next);
 
 	if (!next && json_array_size(operation_get_restarts(op)) == 0) {

@@ -52,6 +52,8 @@ void update_end(struct operation *op, bool succeeded);
 
 /* For their files. */
 bool update_lists_node(const struct operation *op, const struct node *node);
+/* Whether an earlier update had left the node stale when this one began. */
+bool update_found_stale(const struct operation *op, const struct node *node);
 bool update_changes_settings(const struct operation *op);
 /* Whether a rollback has given the cluster its old spec again. */
 bool update_is_reverted(const struct operation *op);
