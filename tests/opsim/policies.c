@@ -104,6 +104,15 @@ static bool is_budget_blind(void)
 	return has_false_pod && w.now_ms - policies.budget_ms > 2 * SECOND;
 }
 
+/* A broker with broken links leaves the in-sync replicas when another has joined, long after the fault began. */
+static bool is_probe_outdated(void)
+{
+	for (const struct machine *m = w.machines; m < w.machines + MACHINES; m++)
+		if (m->pod.ready && machine_has_broken_links(m) && !is_in_sync(m))
+			return true;
+	return false;
+}
+
 /* A deleted claim ends with its pod, whoever evicts that. The manual says so, and it is no part of this model. */
 static void step_drain(struct machine *m)
 {
@@ -117,7 +126,7 @@ static void step_drain(struct machine *m)
 		return;
 	note("a drain evicts the pod of %s", m->name);
 	count(C_DRAIN);
-	if (!is_budget_blind())
+	if (!is_budget_blind() && !is_probe_outdated())
 		check_planned_stop(m);
 	pod_delete(m, MINUTE);
 	policies.drained = NULL;
