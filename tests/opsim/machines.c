@@ -182,7 +182,7 @@ static bool can_start_container(struct machine *m)
 	const struct volume *volume = &m->volumes[m->pod.volume];
 
 	return volume->serial && (m->pod.run > 0 || !volume->terminating) && !machine_is_down(m) &&
-	       !policies_is_unschedulable(m->pod.settings);
+	       !policies_never_starts(m->pod.settings);
 }
 
 static void step_pod(struct machine *m)

@@ -15,8 +15,8 @@
 #define DRAIN_PATIENCE_MS MINUTE
 #define SILENT_REFUSAL_MAX_MS (10 * SECOND)
 
-/* The remainder of a template's or an image's number. */
-enum quality { WORKS, WORKS_TOO, CRASHES, UNSCHEDULABLE, QUALITIES };
+/* The remainder of a template's or an image's number. The last cannot be scheduled, or cannot be pulled. */
+enum quality { WORKS, WORKS_TOO, CRASHES, NEVER_STARTS, QUALITIES };
 
 static struct {
 	struct rng rng;
@@ -222,8 +222,13 @@ static bool has_quality(const json_t *settings, enum quality quality)
 
 bool policies_is_unschedulable(const json_t *settings)
 {
-	return has_quality(settings, UNSCHEDULABLE) ||
+	return record_int(settings, "template") % QUALITIES == NEVER_STARTS ||
 	       strcmp(record_text(settings, "instanceType"), UNSCHEDULABLE_TYPE) == 0;
+}
+
+bool policies_never_starts(const json_t *settings)
+{
+	return policies_is_unschedulable(settings) || has_quality(settings, NEVER_STARTS);
 }
 
 bool policies_crashes(const json_t *settings)
@@ -237,8 +242,8 @@ const char *policies_find_bad_change(const json_t *settings)
 {
 	const char *partitions = json_string_value(json_object_get(settings, "num.partitions"));
 
-	if (w.is_kubernetes && policies_is_unschedulable(settings))
-		return "cannot be scheduled";
+	if (w.is_kubernetes && policies_never_starts(settings))
+		return "never starts";
 	if (policies_crashes(settings))
 		return "crashes";
 	return partitions && strcmp(partitions, NEVER_REGISTERS) == 0 ? "never registers" : NULL;

@@ -283,6 +283,7 @@ bool policies_is_bad_image(const char *image);
 /* Whether no process ever serves with these settings of a pod or a process, and which change is to blame; or NULL. */
 const char *policies_find_bad_change(const json_t *settings);
 bool policies_is_unschedulable(const json_t *settings);
+bool policies_never_starts(const json_t *settings);
 bool policies_crashes(const json_t *settings);
 /* As check_difference(). */
 const char *policies_find_difference(void);
