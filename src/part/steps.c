@@ -85,7 +85,7 @@ int part_sync_begin(struct part_table *t, uint32_t slot, struct part_sync *ret)
 	if (atomic_load(&r->syncing) > synced && !mutant(SYNC_UNTOLD)) {	/* L8 */
 		err = part_unsynced_again(t, slot, r);
 		if (err)
-			return err == E_IO ? err : E_AGAIN;
+			return err == E_IO || err == E_NOSPC ? err : E_AGAIN;
 	}
 	ret->dir = pub.w[W_SEG] > from && !mutant(FOLDER_NOT_SYNCED);
 	if (pub.w[W_SEG] <= from || synced >= pub.w[W_SEG])

@@ -68,6 +68,7 @@ struct slot {
 	uint64_t high_watermark;	/* at that time */
 	uint64_t unsynced;		/* bytes up to there that no finished sync covers */
 	uint64_t covered;		/* by the sync in flight */
+	uint64_t sync_retry_us;		/* a full disk has kept a sync from beginning; no other begins before */
 	uint64_t checked_tick;		/* checkpoint interval + 1 in which its active segment was looked for */
 	uint64_t kept_seg;		/* retention by size was applied to the segments below this offset */
 	uint64_t kept_tier;		/* part_tier_stamp() when local retention was */

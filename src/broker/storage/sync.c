@@ -283,11 +283,18 @@ static void begin_sync(struct storage *st, uint32_t slot, enum urgency urgency)
 	if (s->is_owned)		/* HOUSEKEEPING-2; it is looked at when that ends */
 		return;
 	account(st, slot);
+	uint64_t now_us = st->env->clock->mono_us(st->env->clock);
+
+	/* Each attempt wakes the appends that wait for it, which ask for the next: both processes would spin. */
+	if (now_us < s->sync_retry_us && !st->draining) {
+		st->unsettled = true;
+		return;
+	}
 	struct job *j = mem_alloc(sizeof *j);
 	j->st = st;
 	j->slot = slot;
 	j->wait = s->wait;
-	j->began_us = st->env->clock->mono_us(st->env->clock);
+	j->began_us = now_us;
 	s->wait.since_us = 0;
 	s->waiting.bytes = 0;
 	int err = part_sync_begin(st->env->table, slot, &j->sync);
@@ -296,7 +303,9 @@ static void begin_sync(struct storage *st, uint32_t slot, enum urgency urgency)
 	if (err != OK || !j->sync.due) {
 		part_sync_end(st->env->table, &j->sync);
 		mem_free(j);
-		if (err != E_AGAIN && err != E_LIMIT)	/* files changed, or none can be opened: at the next look */
+		if (err == E_NOSPC)
+			s->sync_retry_us = now_us + ACTIVE_US;
+		else if (err != E_AGAIN && err != E_LIMIT)	/* files changed, or none can be opened: next look */
 			synced(st, s, s->unsynced);
 		st->unsettled |= part_awaits_sync(st->env->table, slot);
 		return;

@@ -545,6 +545,39 @@ Test(storage, a_sync_without_descriptors_is_tried_again)
 	cr_assert_eq(v.high_watermark, 2, "producers wait for it");
 }
 
+/* Each attempt wakes the appends that wait for the rollback's sync, and they ask for the next at once. */
+Test(storage, a_full_disk_that_refuses_overwrites_is_not_tried_at_every_wakeup)
+{
+	static const struct uuid id = { { 1 } };
+	struct part_conf conf = { .segment_bytes = 1 << 20, .index_interval_bytes = 4096 };
+	const struct testbatch one = { .pid = -1, .epoch = -1, .seq = -1, .records = 1, .ts = 1000, .body = 200 };
+	uint8_t bytes[1024];
+	struct part_batch refused = testbatch_make(&one, bytes);
+	struct part_appended done;
+	struct part_sync killed;
+	struct part_view v;
+
+	up();
+	turn();
+	append_with(0, conf, 1000);
+	cr_assert_eq(part_sync_begin(the.env.table, 0, &killed), OK);
+	part_sync_end(the.env.table, &killed);
+	the.disk->full = true;
+	cr_assert_eq(part_append(the.env.table, 0, &id, 0, -1, &conf, &refused, 1, 1000, &done), E_NOSPC);
+	cr_assert(part_awaits_sync(the.env.table, 0));
+	the.disk->writes = 0;
+	for (int i = 0; i < 100; i++) {
+		bell_mark(the.env.bells, PROC_STORAGE, 0);
+		storage_wake(&the.env);
+	}
+	cr_expect_eq(the.disk->writes, 1);
+	the.disk->full = false;
+	run_for(1000000);
+	cr_assert_eq(part_view(the.env.table, 0, &id, 0, &v), OK);
+	cr_expect_eq(v.synced, 1);
+	cr_expect_not(part_awaits_sync(the.env.table, 0));
+}
+
 /* Nothing is left in the active segment then, and producers would wait until all partitions are looked at. */
 Test(storage, a_sync_after_a_roll_is_tried_again)
 {
