@@ -3,6 +3,7 @@
 import os
 import time
 
+from client_bugs import client_sees_new_topic_id
 from cluster import wait_for
 from confluent_kafka import Producer
 from storage.test_replica_recovery import call
@@ -44,6 +45,7 @@ def test_librdkafka_may_retry_a_batch_that_has_overtaken_one_to_the_former_leade
     wait_to_read(cluster, "t", {0: [b"0", b"1", b"2", b"3"]})
 
 
+@client_sees_new_topic_id
 def test_an_idempotent_producer_goes_on_in_a_topic_that_was_created_again(replicated):
     """Were its sequence number refused, librdkafka would end with a fatal error."""
     cluster = replicated(brokers=1)

@@ -3,6 +3,7 @@
 import re
 import subprocess
 
+from client_bugs import client_sees_new_topic_id
 from cluster import BUILD, wait_for
 from confluent_kafka import Producer
 from logins import command_options, command_variables, librdkafka
@@ -94,6 +95,7 @@ def test_a_restore_is_resumed_replaced_and_cancelled(tiered):
     assert (read(cluster, "orders"), committed(cluster, "orders"), topics(cluster)) == (ALL, 3, {"orders"})
 
 
+@client_sees_new_topic_id
 def test_a_restore_outlives_its_runner_and_keeps_clients_from_its_name(tiered):
     settings = FAST | {"offsets.topic.replication.factor": 3, "auto.create.topics.enable": "true"}
     cluster, right, _ = with_bad_record(tiered, brokers=3, settings=settings)

@@ -6,6 +6,7 @@ import time
 
 import pytest
 from authorization_table import batch
+from client_bugs import client_sees_new_topic_id
 from cluster import wait_for
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from coordinator.test_streams_groups import Member
@@ -92,6 +93,7 @@ def test_clearing_the_kept_topic_away_leaves_the_earlier_points(tiered, wait_ms)
     cluster.moldau("backup", "delete", "--topic", "orders")
 
 
+@client_sees_new_topic_id
 def test_running_clients_are_refused_or_fenced(tiered):
     cluster = tiered(settings=FAST)
     cluster.create_topic("orders")
@@ -123,6 +125,7 @@ def test_running_clients_are_refused_or_fenced(tiered):
 
 
 @pytest.mark.parametrize("is_idempotent", [True, False], ids=["idempotent", "plain"])
+@client_sees_new_topic_id
 def test_a_producer_that_keeps_running_gets_no_error_and_loses_no_record(tiered, is_idempotent):
     cluster = tiered(settings=FAST)
     cluster.create_topic("orders")
@@ -212,6 +215,7 @@ def test_a_group_that_is_at_work_on_another_topic_gets_its_position(tiered):
 
 
 @pytest.mark.parametrize("has_records", [True, False], ids=["records", "offsets"])
+@client_sees_new_topic_id
 def test_an_open_transaction_is_refused_or_aborted_whole(tiered, has_records):
     cluster, right, _ = with_bad_record(tiered)
     cluster.create_topic("payments")
