@@ -2,6 +2,7 @@
 import struct
 
 ANY = "kafka-diff"
+NEVER_MS = 1800000      # a member that expired between the two requests of a case would show as a difference
 
 
 def subscription(*topics):
@@ -54,7 +55,7 @@ class Group:
         return min(self.v, d_max(self.d, api))
 
     def join_body(self, member="", protocols=(("range", b"m"),), **more):
-        return {"groupId": self.name, "sessionTimeoutMs": 10000, "rebalanceTimeoutMs": 10000, "memberId": member,
+        return {"groupId": self.name, "sessionTimeoutMs": NEVER_MS, "rebalanceTimeoutMs": NEVER_MS, "memberId": member,
                 "protocolType": "consumer", "protocols": [{"name": n, "metadata": m} for n, m in protocols], **more}
 
     def join(self, case, member="", conn=None, **more):
