@@ -450,14 +450,23 @@ static const char *next_step(int16_t code)
 	}
 }
 
-int kc_refused(const char *what, int16_t code, struct str message)
+int kc_refused_because(const char *what, int16_t code, const char *reason, const char *advice)
 {
-	char line[256], detail[512];
-	bool no_topic = code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+	char line[256];
 
 	snprintf(line, sizeof line, "%s: error %d %s", what, code, kafka_error_name(code));
-	snprintf(detail, sizeof detail, "%.*s", message.len > 0 ? (int)message.len : 0, message.p);
-	cli_error(line, no_topic ? "there is no such topic" : message.len > 0 ? detail : kafka_error_text(code),
-		  next_step(code));
+	cli_error(line, reason, advice);
 	return CLI_FAILED;
+}
+
+int kc_refused(const char *what, int16_t code, struct str message)
+{
+	char detail[512];
+
+	if (code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
+		return kc_refused_because(what, code, "there is no such topic", next_step(code));
+	if (message.len <= 0)
+		return kc_refused_because(what, code, kafka_error_text(code), next_step(code));
+	snprintf(detail, sizeof detail, "%.*s", (int)message.len, message.p);
+	return kc_refused_because(what, code, detail, next_step(code));
 }

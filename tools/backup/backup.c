@@ -359,12 +359,9 @@ static int delete_topic(struct kc *k, const struct cli *c)
 
 	if (status != CLI_OK)
 		return status;
-	if (r.error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
-		cli_error("cannot delete the backup: error 3 UNKNOWN_TOPIC_OR_PARTITION",
-			  "the backup has no deleted topic of this name",
-			  "\"moldau backup status\" lists the deleted topics that have a backup");
-		return CLI_FAILED;
-	}
+	if (r.error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
+		return kc_refused_because(what, r.error_code, "the backup has no deleted topic of this name",
+					  "\"moldau backup status\" lists the deleted topics that have a backup");
 	if (r.error_code != KAFKA_NONE)
 		return kc_refused(what, r.error_code, r.error_message);
 	if (cli_json(c))
