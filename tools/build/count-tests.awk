@@ -1,6 +1,6 @@
 # awk -v status=STATUS -v step=NAME -f count-tests.awk allowed-skips.txt LOG - counts the tests in the log of one step
 # of ./check. Prints "PASSED FAILED SKIPPED REPEATED", and then a line for each skip and each repeated test.
-# A skip that is not allowed counts as failed.
+# A skip that is not allowed counts as failed. -v ci=true allows fewer.
 # It knows the summaries of Automake, pytest and the project's own runners. A step without a summary is one test.
 
 function number_before(word) {
@@ -20,6 +20,8 @@ function note_skip(count, what,    i) {
 }
 
 FNR == NR {
+	if (sub(/^outside CI: /, "") && ci == "true")
+		next
 	if (/^[^#]/)
 		allowed[FNR] = $0
 	next

@@ -54,6 +54,34 @@ def test_only_a_nested_check_may_judge_its_own_skips(log, counts):
     assert run("awk", "-v", "status=0", "-v", "step=s", *script, input=log).stdout.splitlines()[0] == counts
 
 
+@pytest.mark.parametrize("ci, counts", [("", "0 0 1 0"), ("true", "0 1 0 0")])
+def test_ci_may_not_skip_the_comparison_with_kafka(ci, counts):
+    variables = ["-v", "status=77", "-v", "step=the same requests to Apache Kafka", "-v", f"ci={ci}"]
+    script = ["-f", TOOLS / "count-tests.awk", TOOLS / "allowed-skips.txt", "-"]
+    log = "Apache Kafka 4.4.0 did not come from Maven within 150 s\n"
+    assert run("awk", *variables, *script, input=log).stdout.splitlines()[0] == counts
+
+
+def test_a_step_that_hangs_is_ended_with_its_processes(tmp_path):
+    shutil.copy(TOP / "check", tmp_path)
+    shutil.copytree(TOOLS, tmp_path / "tools/build")
+    (tmp_path / "tools/build/install-packages.sh").write_text("setsid flock held sleep 1000 &\nwait\n")
+    done = run("env", f"CHECK_DIR={tmp_path}/out", "CHECK_STEP_SECONDS=3", tmp_path / "check")
+    assert done.returncode == 1 and done.stdout.endswith("0 passed, 1 failed, 0 skipped\n"), done
+    assert "This step did not end within 3 s." in done.stdout
+    assert run("flock", "--timeout", "60", tmp_path / "held", "true").returncode == 0
+
+
+@pytest.mark.parametrize("fault", ["os.kill(os.getpid(), 9)", "time.sleep(1000)"])
+def test_a_test_that_crashes_or_hangs_ends_the_run_with_its_name(tmp_path, fault):
+    shutil.copy(TOP / "tests/system/conftest.py", tmp_path)
+    (tmp_path / "test_bad.py").write_text(f"import os, time\ndef test_bad(): {fault}\ndef test_next(): pass\n")
+    function = run("sed", "-n", "/^system() {/,/^}/p", TOP / "check").stdout
+    environment = dict(os.environ, PYTHONPATH=str(TOP / "tests/system"), PYTEST_TIMEOUT="3")
+    done = run("sh", "-c", f"{function}\njobs=1 workers_per_core=1; system .", cwd=tmp_path, env=environment)
+    assert done.returncode != 0 and "FAILED test_bad.py::test_bad" in done.stdout, done
+
+
 @pytest.mark.parametrize(
     "log, shown",
     [
