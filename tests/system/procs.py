@@ -128,8 +128,14 @@ class Pair:
                                        **popen)
         if wait:
             wait_for("the broker answers", lambda: metadata(self.port) or self.broker.poll() is not None, 60)
+            # One worker is enough for a response. The other processes may still be starting.
+            if not command and not {"log.output", "log.level"} & self.settings(*more).keys():
+                wait_for("the broker serves", lambda: self.serves() or self.broker.poll() is not None, 60)
             assert self.broker.poll() is None, self.log()
         return self
+
+    def serves(self):
+        return 'role=supervisor msg="serving"' in self.log(True)
 
     def start(self, *more):
         return self.start_quorum().start_broker(*more)
@@ -146,7 +152,7 @@ class Pair:
 
     def wait_for_spare(self):
         """The process that waits for a death. Until the broker serves, its starting children look the same."""
-        wait_for("the broker serves", lambda: 'role=supervisor msg="serving"' in self.log(True))
+        wait_for("the broker serves", self.serves)
         return wait_for("a process that waits", lambda: self.pids("waiting"))[0]
 
     def kill_broker(self):
