@@ -8,6 +8,7 @@ moldau_SOURCES += %D%/printable.c %D%/printable.h %D%/control/access_keys.c %D%/
 moldau_SOURCES += %D%/control/iam_command.c %D%/control/iam_command.h %D%/control/roles.c %D%/control/ca.c
 moldau_SOURCES += %D%/control/clusters.c %D%/control/clusters.h %D%/control/clusters_update.c %D%/control/env_file.c %D%/control/env_file.h %D%/control/msk_client.c %D%/control/msk_client.h %D%/dev/dev_control.c %D%/dev/dev_control.h
 moldau_SOURCES += %D%/admin/listener_check.c %D%/admin/listener_check.h
+moldau_SOURCES += %D%/admin/record_settings.c %D%/admin/record_settings.h
 moldau_SOURCES += %D%/debug/bundle.c
 moldau_SOURCES += %D%/hosts/administrator.c %D%/hosts/administrator.h %D%/hosts/bucket.c %D%/hosts/bucket.h \
 	%D%/hosts/signer.c %D%/hosts/signer.h %D%/hosts/changes.c %D%/hosts/common.c \

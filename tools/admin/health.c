@@ -7,6 +7,7 @@
 #include "controller/findings.h"
 #include "groups.h"
 #include "listener_check.h"
+#include "record_settings.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 #include "wire/mirror_gen.h"
@@ -32,6 +33,7 @@ struct report {
 	bool is_quorum_unknown;		/* no broker has told this user anything about it */
 	struct listener_checks listeners;
 	int32_t quorum_leader, voters, voters_alive;
+	json_t *settings;		/* of record_settings_collect() */
 	json_t *findings;		/* an array for each problem */
 };
 
@@ -121,6 +123,7 @@ static void ask_broker(struct kc *k, int32_t broker, struct report *r)
 		for (int32_t i = 0; i < m.listeners_n; i++)
 			listener_checks_add(&r->listeners, broker, m.listeners[i].name, m.listeners[i].host,
 					    m.listeners[i].port);
+		record_settings_collect(k, broker, r->settings);
 	}
 }
 
@@ -140,6 +143,15 @@ static void check_brokers(struct kc *k, const struct survey *s, struct report *r
 		else
 			add_problem(r, PROBLEM_BROKER_UNREACHABLE, STR_NULL, own.v[i].broker, own.v[i].address);
 	mem_free(own.v);
+}
+
+static void check_settings(struct report *r)
+{
+	char detail[PROBLEM_TEXT_MAX];
+
+	if (record_settings_differ(r->settings, detail, sizeof detail))
+		add_problem(r, PROBLEM_SETTINGS_DIFFER, STR_NULL, -1, detail);
+	json_decref(r->settings);
 }
 
 /* A listener that no broker has open to this machine is meant for another network. */
@@ -337,10 +349,11 @@ static void print_report(const struct cli *c, const struct survey *s, const stru
 
 static int check_health(struct kc *k, const struct cli *c, const struct survey *s)
 {
-	struct report r = { .brokers_alive = 0 };
+	struct report r = { .settings = json_object() };
 
 	mark_optional_replicas(k, s);
 	check_brokers(k, s, &r);
+	check_settings(&r);
 	check_listeners(&r);
 	check_quorum(k, &r);
 	check_partitions(s, &r);
