@@ -12,12 +12,17 @@
 #include "base/assert.h"
 #include "base/conf.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/strings.h"
+#include "os/clock_os.h"
 #include "os/crypto/crypto_os.h"
 #include "os/disk/file_os.h"
 #include "os/disk/fs_os.h"
+#include "os/run_os.h"
 
 #define FILE_BYTES_MAX (1 << 20)
+#define ARGUMENTS_MAX 32
+#define OUTPUT_BYTES_MAX (32 << 20)
 #define TIMEOUT_DEFAULT_S 600
 
 static void (*on_failure)(void);
@@ -116,6 +121,34 @@ void hosts_show_lines(const char *text)
 int64_t hosts_timeout_s(const struct cli *c)
 {
 	return cli_number(c, "timeout", TIMEOUT_DEFAULT_S, 1, 86400);
+}
+
+int64_t hosts_now_ms(void)
+{
+	return (int64_t)(clock_os()->mono_us(clock_os()) / 1000);
+}
+
+int64_t hosts_deadline_ms(const struct cli *c, int64_t limit_s)
+{
+	return hosts_now_ms() + min(hosts_timeout_s(c), limit_s) * 1000;
+}
+
+int hosts_run_moldau(const char *const *arguments, int input, const char **ret_output, const char **ret_errors)
+{
+	const char *argv[ARGUMENTS_MAX + 2] = { "/proc/self/exe" };
+	struct buf output, errors;
+
+	for (int i = 0; arguments[i]; i++) {
+		must(i < ARGUMENTS_MAX);
+		argv[i + 1] = arguments[i];
+	}
+	buf_init(&output, OUTPUT_BYTES_MAX);
+	buf_init(&errors, OUTPUT_BYTES_MAX);
+	int status = run_os_capture(argv, input, &output, &errors);
+
+	*ret_output = hosts_adopt_buffer(&output);
+	*ret_errors = hosts_adopt_buffer(&errors);
+	return status;
 }
 
 const char *hosts_adopt(char *text)
@@ -342,6 +375,15 @@ struct hosts_files hosts_list_files(const char *directory)
 	for (int i = 0; i < n; i++)
 		check_file(directory, files.names[i]);
 	return files;
+}
+
+void hosts_copy_files(const char *from, const char *to)
+{
+	struct hosts_files files = hosts_list_files(from);
+
+	hosts_make_directory(to);
+	for (int i = 0; i < files.n; i++)
+		hosts_write_bytes(hosts_path(to, files.names[i]), hosts_read_bytes(hosts_path(from, files.names[i])));
 }
 
 /* ---- settings ---- */

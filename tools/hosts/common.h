@@ -48,6 +48,12 @@ void hosts_warn(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void hosts_show_lines(const char *text);
 /* That of --timeout. */
 int64_t hosts_timeout_s(const struct cli *c);
+/* Monotonic. */
+int64_t hosts_now_ms(void);
+/* The time at which a wait of limit_s ends, or that of --timeout if it is shorter. */
+int64_t hosts_deadline_ms(const struct cli *c, int64_t limit_s);
+/* Runs this program with these arguments, which end with NULL, and keeps what it prints. Returns its status. */
+int hosts_run_moldau(const char *const *arguments, int input, const char **ret_output, const char **ret_errors);
 
 void *hosts_alloc(size_t bytes);
 const char *hosts_format(const char *format, ...) __attribute__((format(printf, 1, 2)));
@@ -82,6 +88,8 @@ void hosts_write_bytes(const char *path, struct bytes contents);
 void hosts_make_directory(const char *path);
 /* The files of a host's directory, but for hidden ones and editors' backups. An entry that is no file fails. */
 struct hosts_files hosts_list_files(const char *directory);
+/* Copies those files, and creates `to` if it is missing. */
+void hosts_copy_files(const char *from, const char *to);
 
 struct properties hosts_read_settings(const char *path);
 /* NULL: it is not set, or empty. */

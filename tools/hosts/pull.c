@@ -44,15 +44,6 @@ static const char *choose_kept_directory(const struct directory *d)
 	}
 }
 
-static void copy_files(const char *from, const char *to)
-{
-	struct hosts_files files = hosts_list_files(from);
-
-	hosts_make_directory(to);
-	for (int i = 0; i < files.n; i++)
-		hosts_write_bytes(hosts_path(to, files.names[i]), hosts_read_bytes(hosts_path(from, files.names[i])));
-}
-
 static void keep_file(const struct pull *p, const char *name)
 {
 	const char *path = directory_file(&p->d, name);
@@ -86,7 +77,7 @@ static void keep_hosts(const struct pull *p)
 		const struct inventory_host *host = &p->before->hosts[i];
 
 		if (fs_exists(directory_of_host(&p->d, host)))
-			copy_files(directory_of_host(&p->d, host), directory_of_host(&kept, host));
+			hosts_copy_files(directory_of_host(&p->d, host), directory_of_host(&kept, host));
 	}
 }
 
@@ -146,7 +137,7 @@ static void join_history(struct inventory *inventory, const struct inventory *ot
 
 static void take_host(const struct pull *p, struct inventory_host *host, const struct surveyed_host *found)
 {
-	copy_files(found->files, directory_of_host(&p->d, host));
+	hosts_copy_files(found->files, directory_of_host(&p->d, host));
 	host->adopted_settings = found->settings_digest;
 	if (!found->inventory)
 		return;
@@ -216,9 +207,9 @@ static void take_authority(const struct pull *p)
 		hosts_write(directory_file(d, HOSTS_CA), signer_strip_revocations(trusted));
 	if (!signer_is_available(d))
 		retire_file(p, DIRECTORY_CA_KEY);
-	const char *operator= hosts_read_if_exists(directory_file(d, DIRECTORY_OPERATOR));
+	const char *identity = hosts_read_if_exists(directory_file(d, DIRECTORY_OPERATOR));
 
-	if (operator&& trusted && !cert_os_is_signed_by(operator, trusted))
+	if (identity && trusted && !cert_os_is_signed_by(identity, trusted))
 		retire_file(p, DIRECTORY_OPERATOR);
 }
 

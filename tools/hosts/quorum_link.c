@@ -6,6 +6,7 @@
 
 #include "base/strings.h"
 #include "client/quorum.h"
+#include "meta/level.h"
 #include "os/clock_os.h"
 #include "os/crypto/crypto_os.h"
 #include "os/crypto/tls_os.h"
@@ -27,6 +28,7 @@ struct quorum_link {
 	int err;			/* of the last call */
 	struct bytes value;		/* of the last node that was read */
 	int32_t version;
+	int64_t owner;
 	int32_t inventory_version;	/* -1: the node did not exist */
 };
 
@@ -85,6 +87,7 @@ static void on_node(void *ctx, int err, int64_t zxid, const struct q_node *nodes
 			memcpy(copy, nodes->value.p, len);
 		link->value = (struct bytes){ copy, (int32_t)len };
 		link->version = nodes->version;
+		link->owner = nodes->owner;
 	}
 	finish(link, err);
 }
@@ -204,7 +207,54 @@ void quorum_link_close(struct quorum_link *link)
 		tls_os_free(link->tls);
 }
 
+void quorum_link_forget_loop(void)
+{
+	loop = NULL;
+}
+
+void quorum_link_idle(struct quorum_link *link, int duration_ms)
+{
+	link->is_waiting = true;
+	(void)await_result(link, duration_ms);
+}
+
 /* ---- the nodes ---- */
+
+int quorum_link_claim(struct quorum_link *link, const char *path, const char *holder, const char **ret_holder)
+{
+	const struct q_op op = {
+		.kind = Q_CREATE,
+		.flags = Q_EPHEMERAL,
+		.path = str_of(path),
+		.value = bytes_of_str(str_of(holder)),
+	};
+	uint8_t password[16];
+
+	link->is_waiting = true;
+	q_get(link->client, op.path, false, on_node, link);
+	int err = await_result(link, CALL_TIMEOUT_MS);
+
+	/* The node is this session's own if the response to an earlier try was lost. */
+	if (err == OK && link->owner == q_session(link->client, password))
+		return OK;
+	if (err == OK) {
+		*ret_holder = (const char *)link->value.p;
+		return E_EXIST;
+	}
+	if (err != E_NOENT)
+		return err;
+	link->is_waiting = true;
+	q_multi(link->client, &op, 1, on_written, link);
+	err = await_result(link, CALL_TIMEOUT_MS);
+	return err == E_EXIST ? E_AGAIN : err;
+}
+
+int quorum_link_read_level(struct quorum_link *link)
+{
+	if (!read_node(link, STR(META_LEVEL_PATH)))
+		return 0;
+	return meta_finalized_level(link->value);
+}
 
 struct inventory *quorum_link_read_inventory(struct quorum_link *link)
 {

@@ -24,6 +24,12 @@ struct quorum_access quorum_access_of_broker(const char *files);
 /* NULL: the quorum has no leader, does not accept the certificate, or cannot be reached. */
 struct quorum_link *quorum_link_open(const struct quorum_access *access, int timeout_ms);
 void quorum_link_close(struct quorum_link *link);
+/* A child of fork() calls this before it opens a link, since it must not use its parent's event loop. */
+void quorum_link_forget_loop(void);
+/* Keeps the session alive for so long. */
+void quorum_link_idle(struct quorum_link *link, int duration_ms);
+/* Creates a node that ends with the session. E_EXIST: another session has it, and *ret_holder gets its value. */
+int quorum_link_claim(struct quorum_link *link, const char *path, const char *holder, const char **ret_holder);
 
 /* The following calls end the program if they fail. */
 
@@ -31,6 +37,8 @@ void quorum_link_close(struct quorum_link *link);
 struct inventory *quorum_link_read_inventory(struct quorum_link *link);
 /* Fails if another command has stored one since this link has read it. */
 void quorum_link_write_inventory(struct quorum_link *link, const struct inventory *inventory);
+/* The finalized feature level; 0: there is none yet, as in a new cluster. */
+int quorum_link_read_level(struct quorum_link *link);
 /* Returns false if there is no such user. */
 bool quorum_link_read_user(struct quorum_link *link, const char *name, struct auth_user *ret);
 /* Creates the user or replaces it, which closes its connections. */

@@ -178,7 +178,7 @@ int hosts_export(const struct cli *c)
 			   "\"moldau hosts pull\" runs this command for you.");
 	if (geteuid() != 0)
 		hosts_fail(CLI_FAILED, "this command reads the host's keys, and needs root", NULL, "Run it with sudo.");
-	local_host_lock();
+	local_host_lock(c);
 	if (!fs_exists(HOSTS_ETC "/" HOSTS_MANIFEST) && !local_host_has_data(HOSTS_ETC, SERVICE_BROKER))
 		hosts_fail(CLI_FAILED, "no broker has run on this host with " HOSTS_ETC "/" HOSTS_BROKER_CONF, NULL,
 			   NULL);

@@ -368,7 +368,7 @@ int hosts_install(const struct cli *c)
 
 	(void)hosts_timeout_s(c);
 	services_prepare(c);
-	local_host_lock();
+	local_host_lock(c);
 	host_files_check_user();
 	unpack(archive);
 	read_archive(c, &in);

@@ -13,7 +13,7 @@
 #include "base/strings.h"
 #include "host_files.h"
 #include "tools/hosts/host_probe.h"
-#include "os/clock_os.h"
+#include "tools/hosts/lease.h"
 #include "os/disk/fs_os.h"
 #include "tools/hosts/verbs.h"
 
@@ -49,14 +49,23 @@ struct local_host local_host_read(const struct cli *c, const char *directory)
 	return host;
 }
 
-void local_host_lock(void)
+/* Ctrl-C ends SSH but not the command on the host, so a command that is repeated finds its predecessor here. */
+void local_host_lock(const struct cli *c)
 {
+	const struct timespec pause = { .tv_nsec = POLL_MS * 1000000L };
+	int64_t deadline_ms = hosts_deadline_ms(c, INT32_MAX);
+
 	hosts_make_directory(RUN_DIRECTORY);
 	int fd = open(RUN_DIRECTORY, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
-	if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
-		hosts_fail(CLI_FAILED, "another \"moldau hosts\" is running on this host", NULL,
-			   "Wait until it has ended, or end it: that is safe at any moment.");
+	for (int tries = 0; fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK; tries++) {
+		if (hosts_now_ms() >= deadline_ms)
+			hosts_fail(CLI_FAILED, "another \"moldau hosts\" is running on this host", NULL,
+				   "Wait until it has ended, or end it: that is safe at any moment.");
+		if (tries % (PROGRESS_MS / POLL_MS) == 0)
+			printable_line(stderr, "waiting for another \"moldau hosts\" on this host");
+		(void)nanosleep(&pause, NULL);
+	}
 }
 
 bool local_host_runs(const struct local_host *host, enum service service)
@@ -169,14 +178,9 @@ const char *local_host_undo_pending(enum service service, const char *text)
 
 /* ---- waiting ---- */
 
-static int64_t now_ms(void)
-{
-	return (int64_t)(clock_os()->mono_us(clock_os()) / 1000);
-}
-
 static struct wait begin_wait(const struct local_host *host)
 {
-	int64_t now = now_ms();
+	int64_t now = hosts_now_ms();
 
 	return (struct wait){ now, hosts_timeout_s(host->cli) * 1000, now, now };
 }
@@ -196,7 +200,7 @@ static void check_services_run(const struct local_host *host, enum service last)
 static void continue_wait(const struct local_host *host, struct wait *wait, enum service service, const char *what)
 {
 	const struct timespec pause = { .tv_nsec = POLL_MS * 1000000L };
-	int64_t now = now_ms();
+	int64_t now = hosts_now_ms();
 	long long waited_s = (now - wait->start_ms) / 1000;
 
 	if (now - wait->checked_ms >= CHECK_MS) {
@@ -287,7 +291,7 @@ static const char *await_founding(const struct local_host *host, bool has_quorum
 	if (!absent)
 		return NULL;
 	/* A daemon that cannot start, as when its port is taken, ends at once. That must not pass for success. */
-	while (now_ms() - wait.start_ms < CHECK_MS || (host->self->has_quorum_node && service_pid(SERVICE_QUORUM) == 0))
+	while (hosts_now_ms() - wait.start_ms < CHECK_MS || (host->self->has_quorum_node && service_pid(SERVICE_QUORUM) == 0))
 		continue_wait(host, &wait, SERVICE_BROKER, "the daemons have started");
 	check_services_run(host, SERVICE_BROKER);
 	if (local_host_has_data(HOSTS_ETC, SERVICE_BROKER))
@@ -396,12 +400,12 @@ static const char *find_quorum_risk(const struct local_host *host)
 static const char *find_certificate_risk(const struct local_host *host)
 {
 	const struct timespec pause = { .tv_nsec = POLL_MS * 1000000L };
-	int64_t start_ms = now_ms();
+	int64_t start_ms = hosts_now_ms();
 
 	if (is_known_not_to_serve(host, SERVICE_BROKER))
 		return NULL;
 	while (find_metric(host_probe_page(find_metrics(host, SERVICE_BROKER), METRICS_PAGE), QUORUM_TLS_FAILS) > 0) {
-		if (now_ms() - start_ms >= RELOAD_MS)
+		if (hosts_now_ms() - start_ms >= RELOAD_MS)
 			return "it gets no new TLS connection to a quorum node; see \"moldau hosts status\"";
 		(void)nanosleep(&pause, NULL);
 	}
@@ -420,9 +424,20 @@ static const char *find_restart_risk(const struct local_host *host)
 	return risk;
 }
 
+void local_host_take_lease(const struct local_host *host)
+{
+	struct quorum_access access = quorum_access_of_broker(HOSTS_ETC);
+
+	if (!lease_take(host->cli, &access, LEASE_RESTART, hosts_format("the restart of host %d", host->self->node)))
+		hosts_warn("the quorum does not respond, so make sure that nobody restarts another host now");
+}
+
 void local_host_check_restart_is_safe(const struct local_host *host)
 {
-	const char *risk = cli_has(host->cli, "force") ? NULL : find_restart_risk(host);
+	if (cli_has(host->cli, "force"))
+		return;
+	local_host_take_lease(host);
+	const char *risk = find_restart_risk(host);
 
 	if (!risk)
 		return;
@@ -454,7 +469,7 @@ static bool gets_leaderships_back(const struct local_host *host)
 
 		if (find_metric(page, LEADERS) > 0)
 			return true;
-		if (find_metric(page, HOSTED_REPLICAS) <= 0 || now_ms() - wait.start_ms >= LEADERSHIP_RETURN_MS)
+		if (find_metric(page, HOSTED_REPLICAS) <= 0 || hosts_now_ms() - wait.start_ms >= LEADERSHIP_RETURN_MS)
 			return false;
 		continue_wait(host, &wait, SERVICE_BROKER, "the broker leads its partitions");
 	}
@@ -466,7 +481,7 @@ static void await_replication(const struct local_host *host, bool must_lead)
 	struct endpoint metrics = find_metrics(host, SERVICE_BROKER);
 	struct wait wait = begin_wait(host);
 
-	for (int64_t since_ms = now_ms(); now_ms() - since_ms < REPLICATION_PROOF_MS;) {
+	for (int64_t since_ms = hosts_now_ms(); hosts_now_ms() - since_ms < REPLICATION_PROOF_MS;) {
 		const char *page = host_probe_page(metrics, "/metrics");
 		bool is_leader = find_metric(page, LEADERS) > 0;
 
@@ -476,7 +491,7 @@ static void await_replication(const struct local_host *host, bool must_lead)
 
 		if (lacks_leaderships || find_metric(page, UNDER_REPLICATED) != 0 ||
 		    !host_probe_page(metrics, "/ready"))
-			since_ms = now_ms();
+			since_ms = hosts_now_ms();
 		continue_wait(host, &wait, SERVICE_BROKER, "the other brokers have replicated from this one for 15 s");
 	}
 }
@@ -500,7 +515,7 @@ void local_host_restart(const struct local_host *host, bool restarts_all, bool i
 int hosts_restart(const struct cli *c)
 {
 	services_prepare(c);
-	local_host_lock();
+	local_host_lock(c);
 	if (!fs_exists(HOSTS_ETC "/" HOSTS_MANIFEST))
 		hosts_fail(CLI_FAILED, "\"moldau hosts install\" has not set up this host", NULL,
 			   "Run this command on a host of the cluster.");
