@@ -2,6 +2,7 @@
 #include "bucket.h"
 
 #include <string.h>
+#include <unistd.h>
 
 #include "administrator.h"
 #include "base/conf.h"
@@ -9,6 +10,7 @@
 #include "base/strings.h"
 #include "credentials_csv.h"
 #include "os/disk/fs_os.h"
+#include "os/run_os.h"
 #include "store/s3_response.h"
 #include "store/settings.h"
 
@@ -129,6 +131,77 @@ static void distribute(const struct directory *d, const char *name, const char *
 		hosts_write(directory_host_file(d, &d->inventory->hosts[i], name), text);
 }
 
+bool bucket_is_configured(const char *file)
+{
+	struct properties settings = hosts_read_settings(file);
+
+	return hosts_setting(&settings, BUCKET_SETTING) != NULL;
+}
+
+const char *bucket_digest_access(const char *file)
+{
+	struct properties settings = hosts_read_settings(file);
+	const char *digest = "";
+
+	for (uint32_t i = 0; i < settings.n; i++) {
+		const char *name = settings.v[i].name, *value = settings.v[i].value;
+
+		if (!str_has_prefix(str_of(name), STR("rsm.config.")))
+			continue;
+		if (strstr(name, ".file") && fs_exists(value))
+			value = hosts_hash_bytes(hosts_read_bytes(value));
+		digest = hosts_hash(hosts_format("%s %s=%s", digest, name, value));
+	}
+	return digest;
+}
+
+const char *bucket_try(const char *file)
+{
+	const char *const arguments[] = { "tier", "check", "--config", file, NULL };
+	const char *output, *errors;
+
+	if (hosts_run_moldau(arguments, RUN_INHERIT, &output, &errors) == CLI_OK)
+		return NULL;
+	return hosts_format("%s%s", output, errors);
+}
+
+static const char *try_credentials(const struct directory *d, const char *credentials)
+{
+	const char *key_file = directory_absolute_file(d, "." CREDENTIALS), *file = directory_file(d, "." STORE_CONF);
+	const char *text = hosts_read(directory_file(d, STORE_CONF));
+
+	for (size_t i = 0; i < OPTIONS_N; i++) {
+		const char *value = cli_value(d->cli, options[i].option, NULL);
+
+		if (value)
+			text = hosts_adopt(properties_edit_set(text, options[i].setting, value));
+	}
+	hosts_write(key_file, credentials);
+	hosts_write(file, hosts_adopt(properties_edit_set(text, CREDENTIALS_SETTING, key_file)));
+	const char *failure = bucket_try(file);
+
+	(void)unlink(key_file);
+	(void)unlink(file);
+	return failure;
+}
+
+/* If both keys fail, this machine may have no route to the bucket. Each host tries the new key too. */
+static void take_credentials_option(const struct directory *d)
+{
+	const char *present = hosts_read_if_exists(directory_host_file(d, &d->inventory->hosts[0], CREDENTIALS));
+	const char *wanted = read_credentials_option(d->cli), *failure = NULL;
+
+	bucket_write_store_settings(d);
+	if (present && strcmp(present, wanted) != 0 && fs_exists(directory_file(d, STORE_CONF)))
+		failure = try_credentials(d, wanted);
+	if (failure && !bucket_try(directory_file(d, STORE_CONF))) {
+		hosts_show_lines(failure);
+		hosts_fail(CLI_FAILED, "the bucket works with the present key, but not with the new one",
+			   "Nothing was changed.", "Check the new key and its rights, and run this command again.");
+	}
+	distribute(d, CREDENTIALS, wanted);
+}
+
 /* A new key could not decrypt the users of the backups that exist. */
 static const char *find_or_make_key(const struct directory *d)
 {
@@ -150,7 +223,7 @@ void bucket_apply_options(const struct directory *d)
 	struct properties present = read_first_host(d);
 
 	refuse_other_store(d, &present);
-	distribute(d, CREDENTIALS, read_credentials_option(c));
+	take_credentials_option(d);
 	if (!hosts_setting(&present, BUCKET_SETTING))
 		add_heading(d);
 	directory_set_on_brokers(d, "remote.log.storage.system.enable", "true");
@@ -198,16 +271,25 @@ void bucket_write_store_settings(const struct directory *d)
 	hosts_write(directory_file(d, STORE_CONF), text);
 }
 
-void bucket_drop_other_profiles(const struct directory *d)
+static void drop_other_profiles(const char *path)
 {
+	const char *text = hosts_read_if_exists(path);
 	struct s3_credentials credentials;
 
-	for (int i = 0; i < d->inventory->n; i++) {
-		const char *path = directory_host_file(d, &d->inventory->hosts[i], CREDENTIALS);
-		const char *text = hosts_read_if_exists(path);
+	if (text && strchr(text, '[') && !s3_parse_credentials_file(str_of(text), &credentials))
+		hosts_write(path, format_credentials(&credentials));
+}
 
-		if (text && strchr(text, '[') && !s3_parse_credentials_file(str_of(text), &credentials))
-			hosts_write(path, format_credentials(&credentials));
+void bucket_drop_other_profiles(const struct directory *d)
+{
+	struct directory copy = *d;
+
+	/* The directory itself, and then the former files that `pull` has kept. */
+	for (int number = 1; fs_exists(copy.path); number++) {
+		drop_other_profiles(directory_file(&copy, CREDENTIALS));
+		for (int node = 1; node <= d->inventory->last_node && node <= INVENTORY_HOSTS_MAX; node++)
+			drop_other_profiles(hosts_format("%s/host-%d/" CREDENTIALS, copy.path, node));
+		copy.path = hosts_format("%s/before-pull-%d", d->path, number);
 	}
 }
 
@@ -235,7 +317,7 @@ void bucket_replace_credentials(const struct directory *d)
 		return;
 	if (!uses_file(d, CREDENTIALS_SETTING, CREDENTIALS))
 		hosts_fail(CLI_USAGE, "the brokers have no credentials of --bucket-credentials", NULL, NULL);
-	distribute(d, CREDENTIALS, read_credentials_option(d->cli));
+	take_credentials_option(d);
 }
 
 void bucket_replace_backup_key(const struct directory *d)

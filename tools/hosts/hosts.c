@@ -16,6 +16,7 @@ static const struct cli_option options[] = {
 	{ "days", true, "N", "init, add, replace, renew, rotate: how long certificates last (default 825)" },
 	{ "restart", false, NULL, "install: restart the daemons if a changed setting needs that" },
 	{ "dry-run", false, NULL, "install: check the archive and show what it would change" },
+	{ "allow-lockout", false, NULL, "apply, install: go on although clients need another port or mechanism" },
 	{ "ssh", true, "COMMAND", "pull, rotate: how to be root on the host %h (default \"ssh root@%h\")" },
 	{ "force", false, NULL, "replace, remove, pull, install, restart: go on where a check refuses" },
 	{ "timeout", true, "SECONDS", "install, restart, rotate: how long to wait until a host serves (default 600)" },

@@ -4,6 +4,11 @@
 #include <string.h>
 
 #include "base/conf.h"
+#include "base/properties_edit.h"
+#include "lockout.h"
+#include "meta/level.h"
+#include "tools/hosts/administrator.h"
+#include "tools/hosts/bucket.h"
 #include "tools/hosts/host_probe.h"
 #include "os/crypto/cert_os.h"
 #include "os/disk/fs_os.h"
@@ -183,4 +188,82 @@ void admission_prove_certificates(const struct local_host *host)
 		hosts_fail(CLI_FAILED, "with the new files, this host gets no connection to the quorum", access.nodes,
 			   "Check those addresses. The other hosts must trust a new CA before it signs for this one.");
 	quorum_link_close(link);
+}
+
+/* ---- what works now ---- */
+
+static void check_clients(const struct local_host *host, const char *file)
+{
+	if (cli_has(host->cli, "allow-lockout") || service_pid(SERVICE_BROKER) == 0)
+		return;
+	struct properties running = local_host_running_settings(SERVICE_BROKER), wanted = hosts_read_settings(file);
+	const char *lost = lockout_find(&running, &wanted);
+
+	if (lost)
+		hosts_fail(CLI_FAILED, "these settings would lock the clients out, so nothing was changed", lost,
+			   "Offer the new port or mechanism beside the old one. If you mean it, add --allow-lockout.");
+}
+
+static void check_bucket(const struct local_host *host, const char *file)
+{
+	const char *installed = HOSTS_ETC "/" HOSTS_BROKER_CONF;
+
+	if (!bucket_is_configured(file) || strcmp(bucket_digest_access(file), bucket_digest_access(installed)) == 0)
+		return;
+	const char *failure = bucket_try(file);
+
+	if (!failure)
+		return;
+	hosts_show_lines(failure);
+	bool works_now = bucket_is_configured(installed) && !bucket_try(installed);
+
+	if (works_now || cli_has(host->cli, "provisional"))
+		hosts_fail(CLI_FAILED, "this host cannot use the bucket with the new key or settings",
+			   "Nothing was changed.", "Check the key and its rights, and keep the former one until then.");
+	hosts_warn("this host cannot use the bucket, so it will store no backup");
+}
+
+void admission_check_broker(const struct local_host *host, const char *file)
+{
+	if (cli_has(host->cli, "force"))
+		return;
+	check_clients(host, file);
+	check_bucket(host, file);
+}
+
+/* ---- the way back from an upgrade ---- */
+
+static bool has_stored_key(const char *files)
+{
+	if (!fs_exists(hosts_path(files, HOSTS_BROKER_CONF)))
+		return false;
+	const char *entries = administrator_read_entries(files);
+
+	return entries && strstr(entries, "storedkey=");
+}
+
+static bool may_go_back_to_0_6(const struct local_host *host, const char *files)
+{
+	struct quorum_access access = find_other_nodes(host, files);
+	struct quorum_link *link = NULL;
+
+	if (may_have_majority(host, access.nodes))
+		link = quorum_link_open(&access, QUORUM_TIMEOUT_MS);
+	if (!link)
+		return local_host_has_data(HOSTS_ETC, SERVICE_BROKER);
+	int level = quorum_link_read_level(link);
+
+	quorum_link_close(link);
+	return level > 0 && level < META_LEVEL_EXCHANGES;
+}
+
+/* A broker of 0.6.0 does not start with a first user that has stored keys. A running cluster needs no first user. */
+void admission_keep_way_back(const struct local_host *host, const char *staging, bool is_new)
+{
+	const char *path = hosts_path(staging, HOSTS_BROKER_CONF);
+
+	if (!has_stored_key(staging) || has_stored_key(HOSTS_ETC))
+		return;
+	if (may_go_back_to_0_6(host, is_new ? staging : HOSTS_ETC))
+		hosts_write(path, hosts_adopt(properties_edit_set(hosts_read(path), "initial.scram.users", NULL)));
 }

@@ -166,6 +166,8 @@ static void check_settings(const struct installation *in, enum service service)
 	}
 	hosts_write(file, text);
 	service_check_settings(service, file, service_settings_file(service));
+	if (service == SERVICE_BROKER && !in->is_new && fs_exists(HOSTS_ETC "/" HOSTS_BROKER_CONF))
+		admission_check_broker(&in->host, file);
 }
 
 /* ---- moving the files into place ---- */
@@ -375,6 +377,7 @@ int hosts_install(const struct cli *c)
 	in.is_first = !fs_exists(HOSTS_ETC "/" HOSTS_MANIFEST);
 	in.is_new = in.is_first && !admission_adopts_host(&in.host);
 	admission_check_host(&in.host, STAGING);
+	admission_keep_way_back(&in.host, STAGING, in.is_new);
 	for (enum service service = 0; service < SERVICE_N; service++)
 		if (local_host_runs(&in.host, service)) {
 			in.settings[service] = merge_settings(&in, service);

@@ -122,6 +122,13 @@ void local_host_remember_settings(enum service service)
 		hosts_write(remembered_settings(service, pid), text);
 }
 
+struct properties local_host_running_settings(enum service service)
+{
+	const char *remembered = remembered_settings(service, service_pid(service));
+
+	return hosts_read_settings(fs_exists(remembered) ? remembered : installed_settings(service));
+}
+
 static bool needs_restart(enum service service, const char *name)
 {
 	/* A quorum node that has data does not look at its voters. */
@@ -223,9 +230,7 @@ static void continue_wait(const struct local_host *host, struct wait *wait, enum
 /* Where the running daemon has them, which a setting that waits for a restart does not change. */
 static struct endpoint find_metrics(const struct local_host *host, enum service service)
 {
-	const char *remembered = remembered_settings(service, service_pid(service));
-	struct properties settings =
-		hosts_read_settings(fs_exists(remembered) ? remembered : installed_settings(service));
+	struct properties settings = local_host_running_settings(service);
 	const char *name = service == SERVICE_BROKER ? "metrics.listeners" : "metrics";
 	struct endpoint metrics =
 		host_settings_find_endpoint(hosts_setting(&settings, name), NULL, host->self->address);

@@ -25,6 +25,8 @@ const char *local_host_digest_settings(void);
 
 /* Before a settings file is replaced: remembers with which settings the daemon runs. */
 void local_host_remember_settings(enum service service);
+/* The remembered settings, or else the installed ones. */
+struct properties local_host_running_settings(enum service service);
 /* The names of the settings that wait for a restart of the daemon, with commas between; NULL: none does. */
 const char *local_host_pending_settings(enum service service);
 /* The text of a settings file, in which those settings have the values with which the daemon runs. */
