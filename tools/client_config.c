@@ -85,6 +85,7 @@ bool client_config_knows_property(const struct property *p)
 		"basic.auth.credentials.source",
 		"bearer.auth.credentials.source",
 		HOSTS_CLUSTER_ID,
+		LOGIN_FILE,
 		QUORUM_NODES,
 		QUORUM_IDENTITY,
 		QUORUM_CA,

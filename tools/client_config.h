@@ -21,6 +21,7 @@
 #define CONTROL_PLANE_CA "moldau.ca.bundle"
 #define AWS_PROFILE "aws.profile"
 #define HOSTS_CLUSTER_ID "moldau.hosts.id"	/* the directory of `moldau hosts` that keeps the profile up to date */
+#define LOGIN_FILE "moldau.login.location"	/* of a profile: properties whose sasl.jaas.config it uses */
 #define QUORUM_NODES "moldau.quorum"
 #define QUORUM_IDENTITY "moldau.quorum.keystore.location"
 #define QUORUM_CA "moldau.quorum.truststore.location"

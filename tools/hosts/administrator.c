@@ -16,6 +16,7 @@
 #include "os/crypto/crypto_os.h"
 #include "os/crypto/keystore_os.h"
 #include "os/disk/fs_os.h"
+#include "os/run_os.h"
 #include "tools/client_config.h"
 #include "tools/profile/profile_file.h"
 #include "tools/users/login_check.h"
@@ -54,16 +55,10 @@ static const char *encode(const uint8_t *bytes, int32_t len)
 
 /* ---- the login ---- */
 
-static struct login read_login(const struct directory *d)
+static struct login parse_login(const char *text)
 {
-	const char *path = directory_file(d, DIRECTORY_ADMIN);
 	struct login login = { NULL, NULL };
 	struct jaas jaas = { .n = 0 };
-
-	if (!fs_exists(path))
-		return login;
-	struct properties properties = hosts_read_settings(path);
-	const char *text = hosts_setting(&properties, LOGIN_SETTING);
 
 	if (text && !jaas_parse(str_of(text), &jaas)) {
 		struct str name = jaas_value(&jaas, "", STR("username"));
@@ -76,8 +71,23 @@ static struct login read_login(const struct directory *d)
 	return login;
 }
 
+static const char *read_login_setting(const char *path)
+{
+	if (!fs_exists(path))
+		return NULL;
+	struct properties properties = hosts_read_settings(path);
+
+	return hosts_setting(&properties, LOGIN_SETTING);
+}
+
+static struct login read_login(const struct directory *d)
+{
+	return parse_login(read_login_setting(directory_file(d, DIRECTORY_ADMIN)));
+}
+
 static const char *format_login(struct login login)
 {
+	login.password = hosts_replace_all(hosts_replace_all(login.password, "\\", "\\\\"), "\"", "\\\"");
 	return hosts_format("org.apache.kafka.common.security.scram.ScramLoginModule required "
 			    "username=\"%s\" password=\"%s\";",
 			    login.name, login.password);
@@ -255,19 +265,53 @@ static void set_property(json_t *profile, const char *name, const char *value)
 		hosts_fail(CLI_FAILED, "a profile can hold only UTF-8", name, "Use a directory with another name.");
 }
 
+static json_t *find_profile(const struct directory *d, const json_t *file)
+{
+	json_t *profile = json_object_get(json_object_get(file, "profiles"), d->inventory->profile);
+
+	if (!str_is(str_of(json_string_value(json_object_get(profile, HOSTS_CLUSTER_ID))), d->inventory->id))
+		return NULL;
+	return profile;
+}
+
+/* A directory without admin.properties gets its profile too, which works as soon as that file is copied there. */
 static json_t *create_profile(const struct directory *d)
 {
-	struct properties properties = hosts_read_settings(directory_file(d, DIRECTORY_ADMIN));
+	const char *path = directory_absolute_file(d, DIRECTORY_ADMIN);
 	json_t *profile = json_object();
 
-	for (uint32_t i = 0; i < properties.n; i++)
-		set_property(profile, properties.v[i].name, properties.v[i].value);
+	if (fs_exists(path)) {
+		struct properties properties = hosts_read_settings(path);
+
+		for (uint32_t i = 0; i < properties.n; i++)
+			set_property(profile, properties.v[i].name, properties.v[i].value);
+	} else {
+		set_property(profile, "security.protocol", "SASL_SSL");
+		set_property(profile, "sasl.mechanism", "SCRAM-SHA-512");
+		set_property(profile, "ssl.truststore.type", "PEM");
+	}
+	set_property(profile, LOGIN_FILE, path);
 	set_property(profile, HOSTS_CLUSTER_ID, d->inventory->id);
 	return profile;
 }
 
-/* The login of an existing profile stays, since its owner may have changed the password or use another user. */
-static void update_profile(const struct directory *d, bool has_properties)
+/*
+ * A profile that its owner has given another login keeps it. Any other refers to admin.properties. It also has the
+ * last login of that file, for earlier releases and for an operator who keeps the file elsewhere.
+ */
+static void refer_to_login(const struct directory *d, json_t *profile)
+{
+	const char *path = directory_absolute_file(d, DIRECTORY_ADMIN), *login = read_login_setting(path);
+	bool has_same = login && str_is(str_of(json_string_value(json_object_get(profile, LOGIN_SETTING))), login);
+
+	if (!has_same && !json_object_get(profile, LOGIN_FILE))
+		return;
+	set_property(profile, LOGIN_FILE, path);
+	if (login)
+		set_property(profile, LOGIN_SETTING, login);
+}
+
+static void update_profile(const struct directory *d, bool has_administrator)
 {
 	const struct inventory *inventory = d->inventory;
 	struct properties settings =
@@ -276,7 +320,7 @@ static void update_profile(const struct directory *d, bool has_properties)
 	json_t *file = read_profiles();
 	json_t *profiles = json_object_get(file, "profiles");
 
-	if (has_properties && !json_object_get(profiles, inventory->profile))
+	if (has_administrator && !json_object_get(profiles, inventory->profile))
 		json_object_set_new(profiles, inventory->profile, create_profile(d));
 	json_t *profile = json_object_get(profiles, inventory->profile);
 	const char *id = json_string_value(json_object_get(profile, HOSTS_CLUSTER_ID));
@@ -287,6 +331,7 @@ static void update_profile(const struct directory *d, bool has_properties)
 		json_decref(file);
 		return;
 	}
+	refer_to_login(d, profile);
 	set_property(profile, "bootstrap.servers", directory_list_brokers(d));
 	set_property(profile, "ssl.truststore.location", directory_find_clients_ca(d));
 	if (quorum_nodes)
@@ -312,22 +357,76 @@ void administrator_update(const struct directory *d)
 		text = hosts_adopt(properties_edit_set(text, "bootstrap.servers", directory_list_brokers(d)));
 		hosts_write(path, text);
 	}
-	update_profile(d, has_properties);
+	update_profile(d, has_properties || administrator_find_name(directory_of_host(d, &d->inventory->hosts[0])));
 }
 
 /* ---- a new password ---- */
 
-static void set_profile_login(const struct directory *d, struct login login)
+static void reset_profile_login(const struct directory *d)
 {
 	json_t *file = read_profiles();
-	json_t *profile = json_object_get(json_object_get(file, "profiles"), d->inventory->profile);
+	json_t *profile = find_profile(d, file);
 
-	if (str_is(str_of(json_string_value(json_object_get(profile, HOSTS_CLUSTER_ID))), d->inventory->id)) {
-		set_property(profile, LOGIN_SETTING, format_login(login));
+	if (profile) {
+		set_property(profile, LOGIN_FILE, directory_absolute_file(d, DIRECTORY_ADMIN));
+		refer_to_login(d, profile);
 		if (!profile_file_write(file))
 			exit(CLI_FAILED);
 	}
 	json_decref(file);
+}
+
+/* The login that this cluster's profile has instead of that of admin.properties. */
+static struct login read_profile_login(const struct directory *d)
+{
+	json_t *file = read_profiles();
+	const json_t *profile = find_profile(d, file);
+	struct login login = { NULL, NULL };
+
+	if (!json_object_get(profile, LOGIN_FILE) || !fs_exists(directory_file(d, DIRECTORY_ADMIN)))
+		login = parse_login(json_string_value(json_object_get(profile, LOGIN_SETTING)));
+	json_decref(file);
+	return login;
+}
+
+void administrator_repair_profile(const struct directory *d, const char *entries)
+{
+	if (contradicts(entries, read_profile_login(d)))
+		reset_profile_login(d);
+}
+
+struct login_option administrator_choose_login(const struct directory *d, const char *entries)
+{
+	struct login of_file = read_login(d), of_profile = read_profile_login(d);
+	const char *path = directory_file(d, DIRECTORY_ADMIN);
+	/* The owner of a profile may have put a new password there alone. */
+	bool prefers_profile = of_profile.name && (!fs_exists(path) || str_is(str_of(of_file.name), of_profile.name));
+
+	if (prefers_profile && !contradicts(entries, of_profile))
+		return (struct login_option){ "profile", d->inventory->profile };
+	if (fs_exists(path) && !contradicts(entries, of_file))
+		return (struct login_option){ "command-config", path };
+	return (struct login_option){ NULL, NULL };
+}
+
+void administrator_store_password(const char *path, const char *name, const char *password)
+{
+	const char *slash = strrchr(path, '/'), *output, *errors;
+
+	if (!slash || !str_is(str_of(parse_login(read_login_setting(path)).name), name))
+		return;
+	const char *login = format_login((struct login){ name, password });
+	const char *directory = hosts_format("%.*s", (int)(slash - path), path);
+	const char *const update[] = { "hosts", "update", directory, NULL };
+
+	hosts_write(path, hosts_adopt(properties_edit_set(hosts_read(path), LOGIN_SETTING, login)));
+	printable_line(stderr, "%s has the new password. Give that file to the other administrators.", path);
+	if (!fs_exists(hosts_path(directory, DIRECTORY_INVENTORY)))
+		return;
+	if (hosts_run_moldau(update, RUN_INHERIT, &output, &errors) != CLI_OK) {
+		hosts_warn("the hosts' archives get the new password only with the next \"moldau hosts apply\":");
+		hosts_show_lines(errors);
+	}
 }
 
 const char *administrator_require_name(const struct directory *d)
@@ -346,7 +445,7 @@ struct auth_user administrator_renew(const struct directory *d)
 	struct auth_user user = make_user(login);
 
 	write_login(d, login);
-	set_profile_login(d, login);
+	reset_profile_login(d);
 	directory_set_on_brokers(d, ENTRIES_SETTING, administrator_format_entry(&user));
 	return user;
 }

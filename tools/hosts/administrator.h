@@ -5,6 +5,10 @@
 #include "auth/records.h"
 #include "directory.h"
 
+struct login_option {			/* of `moldau`, without its dashes; name is NULL if there is no login */
+	const char *name, *value;
+};
+
 /* Ends the program if a profile has this name, since it may hold the only copy of another cluster's password. */
 void administrator_check_profile_is_free(const char *name);
 /* Writes admin.properties with a new password. Returns the lines of broker.conf that create the user. */
@@ -32,6 +36,12 @@ bool administrator_is_outdated(const struct directory *d, const char *entries);
 void administrator_set_entries(const struct directory *d, const char *entries);
 /* After an edit of admin.properties, gives the hosts' entries that password. */
 void administrator_follow_password(const struct directory *d);
+/* If the entries contradict the profile's own password, the profile refers to admin.properties from now on. */
+void administrator_repair_profile(const struct directory *d, const char *entries);
+/* How commands log in as the administrator, with a password that the entries, which may be NULL, do not contradict. */
+struct login_option administrator_choose_login(const struct directory *d, const char *entries);
+/* After the cluster has taken a user's new password: if the file logs in as that user, it and the archives follow. */
+void administrator_store_password(const char *path, const char *name, const char *password);
 
 /* So many random bytes, in hexadecimal. At most 32. */
 const char *administrator_make_secret(int32_t bytes);

@@ -222,6 +222,7 @@ static void take_administrator(const struct pull *p, bool has_taken_hosts)
 		entries = administrator_read_entries(p->reference->files);
 	if (!entries)
 		return;
+	administrator_repair_profile(&p->d, entries);
 	if (administrator_is_outdated(&p->d, entries))
 		retire_file(p, DIRECTORY_ADMIN);
 	administrator_set_entries(&p->d, entries);

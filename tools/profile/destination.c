@@ -2,6 +2,7 @@
 #include "destination.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/mem.h"
 #include "base/strings.h"
@@ -163,6 +164,20 @@ static struct choice choose(const struct cli *c, const struct client_config *con
 	return choice;
 }
 
+/* The file is read at every use, so a new password in it needs no further step. A login that was given wins. */
+static void add_login_file(json_t *profile, struct client_config *config)
+{
+	const char *path = json_string_value(json_object_get(profile, LOGIN_FILE));
+	struct client_config file = { 0 };
+
+	if (!path || access(path, R_OK) != 0)
+		return;
+	client_config_add_file(&file, path);
+	if (client_config_get(&file, "sasl.jaas.config"))
+		set_default(config, "sasl.jaas.config", client_config_get(&file, "sasl.jaas.config"));
+	client_config_release(&file);
+}
+
 static void add_profile(const struct choice *choice, struct client_config *config)
 {
 	json_t *file = profile_file_read(), *value;
@@ -173,6 +188,7 @@ static void add_profile(const struct choice *choice, struct client_config *confi
 
 	if (!file || (name && !profile))
 		exit(CLI_USAGE);
+	add_login_file(profile, config);
 	json_object_foreach(profile, property, value)
 		if (!has_other_registry || !strstr(property, ".auth."))
 			set_default(config, property, json_string_value(value));

@@ -81,6 +81,9 @@ static bool store_options(const struct cli *c, json_t *profile)
 		if (cli_has(c, direct[i].option))
 			properties_set(&given.properties, direct[i].property, strlen(direct[i].property),
 				       cli_value(c, direct[i].option, ""));
+	/* The login of the file would hide the one that is given here. */
+	if (client_config_get(&given, "sasl.jaas.config") || client_config_get(&given, "sasl.username"))
+		json_object_del(profile, LOGIN_FILE);
 	for (uint32_t i = 0; is_valid && i < given.properties.n; i++)
 		if (client_config_check_property(&given.properties.v[i]))
 			is_valid = store_property(profile, given.properties.v[i].name, given.properties.v[i].value);
@@ -159,9 +162,12 @@ static int change_profile(const struct cli *c, json_t *file)
 
 	if (!profile)
 		return CLI_FAILED;
-	for (int i = 0; (name = cli_values(c, "unset", i)) != NULL; i++)
+	for (int i = 0; (name = cli_values(c, "unset", i)) != NULL; i++) {
 		if (json_object_del(profile, name) != 0)
 			return admin_command_usage("the profile has no such property", name);
+		if (strcmp(name, "sasl.jaas.config") == 0)
+			json_object_del(profile, LOGIN_FILE);
+	}
 	if (!store_options(c, profile) || !pin_control_plane(profile) || !check_profile(profile))
 		return CLI_USAGE;
 	return save(c, file, "changed");

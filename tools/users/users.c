@@ -8,6 +8,8 @@
 
 #include "base/strings.h"
 #include "os/crypto/crypto_os.h"
+#include "tools/client_config.h"
+#include "tools/hosts/administrator.h"
 #include "wire/kafka_error.h"
 
 /* options: moldau-users.1 */
@@ -193,7 +195,13 @@ int users_store_password(struct kc *k, const struct cli *c, const char *password
 			.salted_password = { salted[m - 1], digest_bytes(scram_digest(m)) },
 		};
 	}
-	return alter_user(k, &q);
+	const char *login_file = client_config_get(kc_config(k), LOGIN_FILE);
+	int status = alter_user(k, &q);
+
+	/* With --bootstrap, the password may have changed in another cluster than the profile's. */
+	if (status == CLI_OK && login_file && is_selected(only, SCRAM_SHA_512) && !cli_has(c, "bootstrap"))
+		administrator_store_password(login_file, c->args[1], password);
+	return status;
 }
 
 static int set_user(struct kc *k, const struct cli *c)
