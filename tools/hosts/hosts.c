@@ -17,6 +17,8 @@ static const struct cli_option options[] = {
 	{ "restart", false, NULL, "install: restart the daemons if a changed setting needs that" },
 	{ "dry-run", false, NULL, "install: check the archive and show what it would change" },
 	{ "allow-lockout", false, NULL, "apply, install: go on although clients need another port or mechanism" },
+	{ "overwrite", true, "NAME", "apply, install: drop the hosts' own edits of this setting or file" },
+	{ "provisional", false, NULL, "install, restart: keep the former files until commit or rollback" },
 	{ "ssh", true, "COMMAND", "pull, rotate: how to be root on the host %h (default \"ssh root@%h\")" },
 	{ "force", false, NULL, "replace, remove, pull, install, restart: go on where a check refuses" },
 	{ "timeout", true, "SECONDS", "install, restart, rotate: how long to wait until a host serves (default 600)" },
@@ -41,6 +43,8 @@ int cmd_hosts(int argc, char **argv)
 		{ "reset-admin", 1, 1, "DIR" },
 		{ "rotate", 1, 1, "DIR" },
 		{ "export", 0, 0, "" },
+		{ "commit", 0, 0, "" },
+		{ "rollback", 0, 0, "" },
 	};
 	static int (*const run[])(const struct cli *c) = {
 		hosts_init,
@@ -56,6 +60,8 @@ int cmd_hosts(int argc, char **argv)
 		hosts_reset_admin,
 		hosts_rotate,
 		hosts_export,
+		hosts_commit,
+		hosts_rollback,
 	};
 	struct cli c;
 

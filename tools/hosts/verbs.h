@@ -20,5 +20,7 @@ int hosts_reset_admin(const struct cli *c);
 int hosts_install(const struct cli *c);
 int hosts_restart(const struct cli *c);
 int hosts_export(const struct cli *c);
+int hosts_commit(const struct cli *c);
+int hosts_rollback(const struct cli *c);
 
 #endif

@@ -10,7 +10,7 @@
 #include "tools/hosts/archive.h"
 #include "base/properties_edit.h"
 #include "base/strings.h"
-#include "local_host.h"
+#include "host_files.h"
 #include "os/disk/fs_os.h"
 #include "tools/hosts/quorum_link.h"
 #include "tools/hosts/verbs.h"
@@ -171,6 +171,28 @@ static void copy_files(const struct cli *c, json_t *facts)
 		copy_named_files(HOSTS_QUORUM_CONF);
 }
 
+static void describe_state(const struct cli *c, json_t *facts)
+{
+	static const char *const records[] = { HOSTS_BROKER_CONF, HOSTS_QUORUM_CONF, "digests" };
+	bool is_ready = service_pid(SERVICE_BROKER) > 0;
+	bool has_new_programs = service_has_new_program(SERVICE_QUORUM) || service_has_new_program(SERVICE_BROKER);
+
+	if (is_ready && fs_exists(HOSTS_ETC "/" HOSTS_MANIFEST)) {
+		struct local_host host = local_host_read(c, HOSTS_ETC);
+
+		is_ready = local_host_is_ready(&host);
+	}
+	json_object_set_new(facts, "ready", json_boolean(is_ready));
+	json_object_set_new(facts, "provisional", json_boolean(host_files_are_unproven()));
+	json_object_set_new(facts, "new_programs", json_boolean(has_new_programs));
+	for (size_t i = 0; i < sizeof records / sizeof *records; i++) {
+		const char *text = hosts_read_if_exists(hosts_path(HOST_FILES_RECORD, records[i]));
+
+		if (text)
+			json_object_set_new(facts, records[i], json_string(text));
+	}
+}
+
 int hosts_export(const struct cli *c)
 {
 	if (isatty(STDOUT_FILENO))
@@ -180,7 +202,7 @@ int hosts_export(const struct cli *c)
 		hosts_fail(CLI_FAILED, "this command reads the host's keys, and needs root", NULL, "Run it with sudo.");
 	local_host_lock(c);
 	if (!fs_exists(HOSTS_ETC "/" HOSTS_MANIFEST) && !local_host_has_data(HOSTS_ETC, SERVICE_BROKER))
-		hosts_fail(CLI_FAILED, "no broker has run on this host with " HOSTS_ETC "/" HOSTS_BROKER_CONF, NULL,
+		hosts_fail(CLI_FAILED, EXPORT_EMPTY " with " HOSTS_ETC "/" HOSTS_BROKER_CONF, NULL,
 			   NULL);
 	json_t *facts = json_pack("{s:i}", "format", EXPORT_FORMAT);
 
@@ -188,6 +210,7 @@ int hosts_export(const struct cli *c)
 	hosts_make_directory(STAGING);
 	(void)atexit(remove_staging);
 	copy_files(c, facts);
+	describe_state(c, facts);
 	ask_quorum(facts);
 	hosts_write(STAGING "/" EXPORT_FILE, hosts_dump_json(facts));
 	struct bytes archive = archive_pack(STAGING, EXPORT_FILE);

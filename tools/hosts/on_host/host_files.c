@@ -1,4 +1,4 @@
-/* host_files.c - see host_files.h. */
+/* host_files.c - see host_files.h. It also has `moldau hosts commit` and `rollback`. */
 #include "host_files.h"
 
 #include <errno.h>
@@ -11,6 +11,7 @@
 #include "base/strings.h"
 #include "os/clock_os.h"
 #include "os/disk/fs_os.h"
+#include "tools/hosts/verbs.h"
 
 #define FORMER HOSTS_ETC "/.former"
 #define FORMER_UNFINISHED FORMER ".new"
@@ -18,6 +19,7 @@
 #define DAEMON_USER "moldau"
 
 static struct local_host changed_host;
+static bool can_go_back;		/* from the change of this command */
 
 /* ---- placing a file ---- */
 
@@ -111,6 +113,8 @@ static void keep_files(const struct local_host *host, const struct hosts_files *
 	(void)fs_remove_tree(FORMER_UNFINISHED);
 	hosts_make_directory(FORMER_UNFINISHED);
 	keep_file(HOSTS_MANIFEST);
+	if (fs_exists(HOST_FILES_DIGESTS))
+		hosts_write(FORMER_UNFINISHED "/.digests", hosts_read(HOST_FILES_DIGESTS));
 	for (int i = 0; i < files->n; i++)
 		keep_file(files->names[i]);
 	for (enum service service = 0; service < SERVICE_N; service++)
@@ -125,6 +129,7 @@ static void restore_files(void)
 {
 	struct hosts_files files = hosts_list_files(FORMER);
 
+	(void)unlink(HOST_FILES_DIGESTS);
 	for (enum service service = 0; service < SERVICE_N; service++) {
 		const char *record = hosts_read_if_exists(locate_record(FORMER, service));
 		const char *path = hosts_path(HOST_FILES_RECORD, service_settings_file(service));
@@ -137,6 +142,8 @@ static void restore_files(void)
 	}
 	for (int i = 0; i < files.n; i++)
 		host_files_place(files.names[i], hosts_read_bytes(hosts_path(FORMER, files.names[i])));
+	if (fs_exists(FORMER "/.digests"))
+		hosts_write(HOST_FILES_DIGESTS, hosts_read(FORMER "/.digests"));
 	/* A host that was set up by hand had none. */
 	if (!fs_exists(FORMER "/" HOSTS_MANIFEST))
 		(void)unlink(HOSTS_ETC "/" HOSTS_MANIFEST);
@@ -186,7 +193,8 @@ void host_files_begin(const struct local_host *host, const struct hosts_files *f
 	if (!continues && local_host_is_ready(host))
 		keep_files(host, files);
 	changed_host = *host;
-	if (host_files_are_unproven())
+	can_go_back = host_files_are_unproven();
+	if (can_go_back)
 		hosts_on_failure(go_back);
 }
 
@@ -197,4 +205,57 @@ void host_files_commit(void)
 	(void)fs_remove_tree(FORMER_UNFINISHED);
 	(void)rename(FORMER, FORMER_UNFINISHED);
 	(void)fs_remove_tree(FORMER_UNFINISHED);
+}
+
+void host_files_end(const struct local_host *host)
+{
+	/* The time for which the former files are valid begins again, since catching up may have used it up. */
+	if (cli_has(host->cli, "provisional") && can_go_back)
+		(void)utimensat(AT_FDCWD, FORMER, NULL, 0);
+	else
+		host_files_commit();
+}
+
+/* ---- the end of a provisional change ---- */
+
+static int print_result(const struct cli *c, bool was_provisional)
+{
+	if (cli_json(c))
+		cli_print_json(json_pack("{s:b}", "changed", was_provisional), JSON_INDENT(2));
+	return CLI_OK;
+}
+
+int hosts_commit(const struct cli *c)
+{
+	(void)local_host_open(c);
+	bool was_provisional = host_files_are_unproven();
+
+	host_files_commit();
+	return print_result(c, was_provisional);
+}
+
+/* The check may have failed because another host was lost, and a restart of this one would then stop the cluster. */
+static _Noreturn void go_back_without_restart(void)
+{
+	restore_files();
+	host_files_commit();
+	for (enum service service = 0; service < SERVICE_N; service++)
+		if (local_host_runs(&changed_host, service))
+			service_reload(service);
+	hosts_fail(CLI_FAILED, "this host has its former files, but does not restart while another host is down", NULL,
+		   "Bring that host back, and then run \"moldau hosts apply\".");
+}
+
+int hosts_rollback(const struct cli *c)
+{
+	changed_host = local_host_open(c);
+	if (!host_files_are_unproven()) {
+		hosts_say(c, "Host %d has no former files to go back to.", changed_host.self->node);
+		return print_result(c, false);
+	}
+	local_host_take_lease(&changed_host);
+	if (local_host_is_ready(&changed_host) && local_host_sees_another_down(&changed_host))
+		go_back_without_restart();
+	go_back();
+	return print_result(c, true);
 }

@@ -4,6 +4,9 @@
  *   host_files_begin()    keeps the files with which the host works. From now on a failure puts them back.
  *   host_files_place()    for each new file; then the daemons take them, and the caller waits for the proof
  *   host_files_commit()   forgets the former files
+ *
+ * With --provisional the former files outlast the command, so that the host can be checked from outside first. Then
+ * `moldau hosts commit` or `moldau hosts rollback` ends the change.
  */
 #ifndef TOOLS_HOSTS_ON_HOST_HOST_FILES_H
 #define TOOLS_HOSTS_ON_HOST_HOST_FILES_H
@@ -12,6 +15,8 @@
 
 /* The settings as the last archive had them, which tells the edits that were made on this host from an archive's. */
 #define HOST_FILES_RECORD HOSTS_ETC "/.installed"
+/* The same for the other files, as lines NAME=SHA-256. */
+#define HOST_FILES_DIGESTS HOST_FILES_RECORD "/digests"
 
 /* Ends the program if the daemons' user does not exist. */
 void host_files_check_user(void);
@@ -29,5 +34,7 @@ bool host_files_are_unproven(void);
  */
 void host_files_begin(const struct local_host *host, const struct hosts_files *files, bool is_repeated);
 void host_files_commit(void);
+/* Once the host serves: commits, unless the change is provisional. */
+void host_files_end(const struct local_host *host);
 
 #endif

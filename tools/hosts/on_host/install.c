@@ -100,6 +100,21 @@ static void on_conflict(void *ctx, const char *name)
 	*conflicts = hosts_enumerate(*conflicts, name);
 }
 
+/* The settings of --overwrite count as not edited. */
+static const char *drop_overwritten_edits(const struct cli *c, const char *file, const char *edited)
+{
+	struct properties base = hosts_read_settings(hosts_path(HOST_FILES_RECORD, file));
+	const char *name;
+
+	(void)hosts_read_settings(hosts_path(HOSTS_ETC, file));
+	for (int i = 0; (name = cli_values(c, "overwrite", i)) != NULL; i++) {
+		const struct property *setting = properties_find(&base, name);
+
+		edited = hosts_adopt(properties_edit_set(edited, name, setting ? setting->value : NULL));
+	}
+	return edited;
+}
+
 static const char *merge_settings(const struct installation *in, enum service service)
 {
 	const char *name = service_settings_file(service);
@@ -111,6 +126,8 @@ static const char *merge_settings(const struct installation *in, enum service se
 
 	if (in->is_first || !base || !edited)
 		return wanted;
+	if (cli_has(in->host.cli, "overwrite"))
+		edited = drop_overwritten_edits(in->host.cli, name, edited);
 	const char *merged = hosts_adopt(properties_edit_merge(base, wanted, edited, on_conflict, &conflicts));
 
 	if (!merged)
@@ -119,7 +136,7 @@ static const char *merge_settings(const struct installation *in, enum service se
 	if (conflicts && !cli_has(in->host.cli, "force"))
 		hosts_fail(
 			CLI_FAILED, hosts_format("%s was edited here, and the archive changes the same settings", path),
-			conflicts, "Give them the same values in both places, or add --force to take the archive's.");
+			conflicts, "Make both places agree, or add --overwrite NAME to take the archive's value.");
 	return merged;
 }
 
@@ -221,16 +238,29 @@ static void install_settings(const struct installation *in, enum service service
 	hosts_write(hosts_path(HOST_FILES_RECORD, name), hosts_read(hosts_path(STAGING, name)));
 }
 
+static void record_digests(const struct hosts_files *files)
+{
+	const char *text = "";
+
+	for (int i = 0; i < files->n; i++)
+		text = hosts_format("%s%s=%s\n", text, files->names[i],
+				    hosts_hash_bytes(hosts_read_bytes(hosts_path(STAGING, files->names[i]))));
+	hosts_write(HOST_FILES_DIGESTS, text);
+}
+
 /* The files come before the settings that name them, so a daemon that starts in between finds all that it needs. */
 static void install_files(const struct installation *in)
 {
 	hosts_make_directory(HOST_FILES_RECORD);
+	/* After an interruption, the old digests would make the new files look like edits. */
+	(void)unlink(HOST_FILES_DIGESTS);
 	for (int i = 0; i < in->files.n; i++)
 		if (!is_settings_file(in->files.names[i]))
 			host_files_place(in->files.names[i], hosts_read_bytes(hosts_path(STAGING, in->files.names[i])));
 	for (enum service service = 0; service < SERVICE_N; service++)
 		if (in->settings[service])
 			install_settings(in, service);
+	record_digests(&in->files);
 	remove_staging();
 	host_files_sync();
 	if (in->changed)
@@ -311,7 +341,7 @@ static void report(const struct installation *in, const char *absent, bool has_c
 		hosts_say(c, "Host %d of %s serves, and its replicas are in sync.", host->self->node,
 			  host->inventory->name);
 	}
-	host_files_commit();
+	host_files_end(host);
 	print_result(in, absent ? "waiting" : "serving", has_changed, needs_restart);
 }
 

@@ -30,6 +30,7 @@
 #define METRICS_PAGE "/metrics?partitions=false"
 #define MISSING (-1)
 #define REPLICATION_PROOF_MS 15000	/* longer than the cluster takes to notice a broker that cannot be reached */
+#define RISK_WAIT_S 30
 #define REPLICAS 3
 #define POLL_MS 200
 #define CHECK_MS 1000			/* between two questions to the init system */
@@ -429,6 +430,25 @@ static const char *find_restart_risk(const struct local_host *host)
 	return risk;
 }
 
+bool local_host_sees_another_down(const struct local_host *host)
+{
+	if (find_quorum_risk(host))
+		return true;
+	return find_metric(host_probe_page(find_metrics(host, SERVICE_BROKER), METRICS_PAGE), FENCED_BROKERS) > 0;
+}
+
+/* A replica that lags for a moment must not end a change of all hosts halfway. */
+static const char *await_no_risk(const struct local_host *host)
+{
+	int64_t deadline_ms = hosts_deadline_ms(host->cli, cli_has(host->cli, "provisional") ? RISK_WAIT_S : 1);
+	const struct timespec pause = { .tv_sec = 1 };
+	const char *risk;
+
+	while ((risk = find_restart_risk(host)) != NULL && hosts_now_ms() < deadline_ms)
+		(void)nanosleep(&pause, NULL);
+	return risk;
+}
+
 void local_host_take_lease(const struct local_host *host)
 {
 	struct quorum_access access = quorum_access_of_broker(HOSTS_ETC);
@@ -442,12 +462,13 @@ void local_host_check_restart_is_safe(const struct local_host *host)
 	if (cli_has(host->cli, "force"))
 		return;
 	local_host_take_lease(host);
-	const char *risk = find_restart_risk(host);
+	const char *risk = await_no_risk(host);
 
 	if (!risk)
 		return;
-	/* Nothing speaks against the installed files, so they stay. */
-	host_files_commit();
+	/* Nothing speaks against the installed files, so they stay, unless a check from outside is due. */
+	if (!cli_has(host->cli, "provisional"))
+		host_files_commit();
 	hosts_fail(CLI_FAILED, "a restart of this host could stop the cluster now, so nothing was restarted",
 		   risk, "Wait until \"moldau health\" passes, or add --force.");
 }
@@ -517,23 +538,30 @@ void local_host_restart(const struct local_host *host, bool restarts_all, bool i
 		await_replication(host, must_lead);
 }
 
-int hosts_restart(const struct cli *c)
+struct local_host local_host_open(const struct cli *c)
 {
 	services_prepare(c);
 	local_host_lock(c);
 	if (!fs_exists(HOSTS_ETC "/" HOSTS_MANIFEST))
 		hosts_fail(CLI_FAILED, "\"moldau hosts install\" has not set up this host", NULL,
 			   "Run this command on a host of the cluster.");
-	struct local_host host = local_host_read(c, HOSTS_ETC);
+	return local_host_read(c, HOSTS_ETC);
+}
+
+int hosts_restart(const struct cli *c)
+{
+	struct local_host host = local_host_open(c);
+	bool continues_install = cli_has(c, "provisional") && host_files_are_unproven();
 
 	for (enum service service = 0; service < SERVICE_N; service++)
 		if (local_host_runs(&host, service))
 			service_check_settings(service, installed_settings(service), NULL);
 	local_host_check_restart_is_safe(&host);
-	if (local_host_pending_settings(SERVICE_QUORUM) || local_host_pending_settings(SERVICE_BROKER))
-		host_files_begin(&host, &(struct hosts_files){ .n = 0 }, false);
+	if (continues_install || local_host_pending_settings(SERVICE_QUORUM) ||
+	    local_host_pending_settings(SERVICE_BROKER))
+		host_files_begin(&host, &(struct hosts_files){ .n = 0 }, continues_install);
 	local_host_restart(&host, true, false);
-	host_files_commit();
+	host_files_end(&host);
 	hosts_say(c, "Host %d of %s serves, and its replicas are in sync.", host.self->node, host.inventory->name);
 	if (cli_json(c))
 		cli_print_json(json_pack("{s:s, s:i, s:s}", "name", host.inventory->name, "node", host.self->node,

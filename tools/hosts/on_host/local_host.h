@@ -15,6 +15,8 @@ struct local_host {
 struct local_host local_host_read(const struct cli *c, const char *directory);
 /* Until the program ends, no other `moldau hosts` changes this host. It waits for one that does. */
 void local_host_lock(const struct cli *c);
+/* The installed host, locked, for a verb that changes it. */
+struct local_host local_host_open(const struct cli *c);
 bool local_host_runs(const struct local_host *host, enum service service);
 /* Whether the data directory that the service's settings in `directory` name has ever belonged to a cluster. */
 bool local_host_has_data(const char *directory, enum service service);
@@ -40,6 +42,7 @@ void local_host_await_certificates(const struct local_host *host);
 /* Returns NULL once the host serves. If other hosts have to be installed first, it names them at once. */
 const char *local_host_await_serving(const struct local_host *host, bool is_first_install, bool has_quorum);
 
+bool local_host_sees_another_down(const struct local_host *host);
 /* Until the program ends, no other host restarts by `moldau hosts`. */
 void local_host_take_lease(const struct local_host *host);
 /* Takes that lease. Ends the program, unless it has --force, if the cluster could not do without this host now. */

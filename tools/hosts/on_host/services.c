@@ -5,6 +5,7 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -151,6 +152,22 @@ int64_t service_pid(enum service service)
 	if (!text || !conf_parse_int(conf_trim(str_of(text)), &pid))
 		return 0;
 	return pid;
+}
+
+bool service_has_new_program(enum service service)
+{
+	const char *link = hosts_format("/proc/%lld/exe", (long long)service_pid(service));
+	char program[PATH_MAX], running[PATH_MAX] = "";
+	struct stat old, new;
+
+	if (stat(link, &old) != 0 || readlink(link, running, sizeof running - 1) < 0)
+		return false;
+	if (strstr(running, " (deleted)"))
+		return true;
+	/* The former release may have been moved aside. */
+	if (!spawn_find_program(service_name(service), SBINDIR, program, sizeof program) || stat(program, &new) != 0)
+		return false;
+	return old.st_ino != new.st_ino;
 }
 
 void service_enable(enum service service)

@@ -23,6 +23,8 @@ void service_check_settings(enum service service, const char *file, const char *
 bool service_is_running(enum service service);
 /* Of the daemon once it serves; 0 before. */
 int64_t service_pid(enum service service);
+/* Whether the file of the running program has been replaced, as by an upgrade. */
+bool service_has_new_program(enum service service);
 /* It is started at every boot from now on. */
 void service_enable(enum service service);
 /*
