@@ -24,6 +24,11 @@ static const char *describe(const struct property *setting)
 	return is_secret(setting->name) ? "(hidden)" : setting->value;
 }
 
+const char *differences_format_value(const struct property *setting)
+{
+	return setting ? describe(setting) : "(not set)";
+}
+
 static struct properties read_if_exists(const char *path)
 {
 	return fs_exists(path) ? hosts_read_settings(path) : (struct properties){ 0 };
@@ -34,8 +39,7 @@ static void show(const struct cli *c, const char *label, const struct property *
 {
 	const char *name = old ? old->name : new->name;
 
-	hosts_say(c, "%s: %s: %s -> %s", label, name, old ? describe(old) : "(not set)",
-		  new ? describe(new) : "(not set)");
+	hosts_say(c, "%s: %s: %s -> %s", label, name, differences_format_value(old), differences_format_value(new));
 	if (rows)
 		json_array_append_new(rows, json_pack("{s:s, s:s, s:s?, s:s?}", "file", label, "setting", name, "old",
 						      describe(old), "new", describe(new)));

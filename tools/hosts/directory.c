@@ -17,6 +17,8 @@
 #include "os/disk/fs_os.h"
 #include "signer.h"
 
+static const char *scratch;
+
 const char *directory_derive_name(const char *path)
 {
 	size_t end = strlen(path);
@@ -71,6 +73,22 @@ struct directory directory_open(const struct cli *c)
 const char *directory_file(const struct directory *d, const char *name)
 {
 	return hosts_path(d->path, name);
+}
+
+static void remove_scratch(void)
+{
+	(void)fs_remove_tree(scratch);
+}
+
+const char *directory_make_scratch(const struct directory *d)
+{
+	if (scratch)
+		return scratch;
+	scratch = directory_file(d, ".scratch");
+	remove_scratch();
+	hosts_make_directory(scratch);
+	(void)atexit(remove_scratch);
+	return scratch;
 }
 
 const char *directory_absolute_file(const struct directory *d, const char *name)

@@ -30,6 +30,8 @@ struct directory directory_lock(const struct cli *c);
 /* The same with its inventory. */
 struct directory directory_open(const struct cli *c);
 const char *directory_file(const struct directory *d, const char *name);
+/* A directory inside it for temporary files, which is removed when the program ends. */
+const char *directory_make_scratch(const struct directory *d);
 /* For files that are used from other working directories. */
 const char *directory_absolute_file(const struct directory *d, const char *name);
 const char *directory_of_host(const struct directory *d, const struct inventory_host *host);

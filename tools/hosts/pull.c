@@ -4,13 +4,13 @@
  * It deletes nothing: a file that it replaces is kept in a directory before-pull-N. The inventory is stored last, so
  * the archives of an interrupted run are still refused by the hosts.
  */
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "administrator.h"
 #include "bucket.h"
 #include "differences.h"
+#include "edits.h"
 #include "os/crypto/cert_os.h"
 #include "os/disk/fs_os.h"
 #include "signer.h"
@@ -24,13 +24,6 @@ struct pull {
 	const struct surveyed_host *reference;	/* the host with the newest files */
 	const char *kept;		/* the directory of the replaced files */
 };
-
-static const char *scratch;
-
-static void remove_scratch(void)
-{
-	(void)fs_remove_tree(scratch);
-}
 
 /* ---- files ---- */
 
@@ -85,15 +78,12 @@ static void keep_hosts(const struct pull *p)
 
 static bool is_current(const struct pull *p)
 {
-	if (!p->before || !p->survey->newest || !inventory_descends_from(p->before, p->survey->newest))
+	if (!p->before || !p->survey->newest)
 		return false;
-	for (int i = 0; i < p->survey->n; i++) {
-		const struct surveyed_host *host = &p->survey->hosts[i];
-
-		if (host->files && (!host->inventory || !inventory_descends_from(p->before, host->inventory)))
+	for (int i = 0; i < p->survey->n; i++)
+		if (p->survey->hosts[i].files && !p->survey->hosts[i].inventory)
 			return false;
-	}
-	return true;
+	return survey_is_covered_by(p->survey, p->before);
 }
 
 /* A host that is only away may have changes that no other host has. */
@@ -259,6 +249,19 @@ static void warn_of_unfinished_change(const struct pull *p)
 	}
 }
 
+static void report_result(const struct pull *p)
+{
+	const char *silent = NULL;
+
+	for (int i = 0; i < p->survey->n; i++)
+		if (!p->survey->hosts[i].files && inventory_find_address(p->d.inventory, p->survey->hosts[i].address))
+			silent = hosts_enumerate(silent, p->survey->hosts[i].address);
+	if (silent)
+		hosts_say(p->d.cli, "%s has all that the hosts have, except %s, which sent no files.", p->d.path, silent);
+	else
+		hosts_say(p->d.cli, "%s has all that the hosts have.", p->d.path);
+}
+
 static void advise(const struct pull *p)
 {
 	const struct directory *d = &p->d;
@@ -331,10 +334,6 @@ static void open_directory(const struct cli *c, struct pull *ret)
 	ret->d = is_new ? directory_lock(c) : directory_open(c);
 	ret->before = ret->d.inventory;
 	ret->kept = choose_kept_directory(&ret->d);
-	scratch = directory_file(&ret->d, ".pull");
-	remove_scratch();
-	hosts_make_directory(scratch);
-	(void)atexit(remove_scratch);
 }
 
 int hosts_pull(const struct cli *c)
@@ -344,7 +343,7 @@ int hosts_pull(const struct cli *c)
 	open_directory(c, &p);
 	struct hosts_names addresses = list_addresses(&p);
 
-	p.survey = survey_run(c, &addresses, scratch);
+	p.survey = survey_run(c, &addresses, directory_make_scratch(&p.d));
 	struct inventory *inventory = choose_inventory(&p);
 	bool takes_hosts = !is_current(&p);
 
@@ -354,6 +353,8 @@ int hosts_pull(const struct cli *c)
 		keep_hosts(&p);
 		take_hosts(&p);
 		take_authority(&p);
+	} else {
+		edits_take(&p.d, p.survey, &(struct hosts_names){ 0 });
 	}
 	take_administrator(&p, takes_hosts);
 	directory_publish(&p.d);
@@ -362,7 +363,7 @@ int hosts_pull(const struct cli *c)
 		show_changes(&p);
 		warn_of_unfinished_change(&p);
 	}
-	hosts_say(c, "%s has all that the hosts have.", p.d.path);
+	report_result(&p);
 	advise(&p);
 	return directory_print_result(&p.d);
 }

@@ -28,7 +28,7 @@ static void run_on_host(const struct directory *d, const struct inventory_host *
 {
 	const char *arguments = hosts_format("%s --timeout %lld", verb, (long long)hosts_timeout_s(d->cli));
 
-	if (!remote_run(d->cli, host->address, arguments, input, NULL))
+	if (!remote_run(d->cli, host->address, arguments, input))
 		hosts_fail(CLI_FAILED,
 			   hosts_format("the secrets are not replaced yet, because host %d failed", host->node),
 			   "The old secrets may still work.",

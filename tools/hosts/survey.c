@@ -46,6 +46,14 @@ static void read_facts(struct survey *survey, struct surveyed_host *host)
 		survey->administrator = copy_member(facts, "administrator");
 	host->cluster_id = copy_member(facts, "cluster_id");
 	host->settings_digest = copy_member(facts, "settings_digest");
+	host->has_quorum = inventory || json_object_get(facts, "administrator");
+	host->is_of_0_7 = !json_object_get(facts, "ready");
+	host->is_ready = host->is_of_0_7 ? host->has_quorum : json_is_true(json_object_get(facts, "ready"));
+	host->is_provisional = json_is_true(json_object_get(facts, "provisional"));
+	host->has_new_programs = json_is_true(json_object_get(facts, "new_programs"));
+	host->installed_broker = copy_member(facts, HOSTS_BROKER_CONF);
+	host->installed_quorum = copy_member(facts, HOSTS_QUORUM_CONF);
+	host->digests = copy_member(facts, "digests");
 	json_decref(facts);
 	(void)unlink(path);
 }
@@ -77,30 +85,48 @@ static void unpack(struct bytes archive, const char *directory)
 	(void)hosts_list_files(directory);
 }
 
-static void ask_host(const struct cli *c, struct survey *survey, const char *address, const char *scratch)
+const struct surveyed_host *survey_ask(const struct cli *c, struct survey *survey, const char *address,
+				       const char *scratch)
 {
+	const char *errors;
 	struct bytes archive;
 
 	for (int i = 0; i < survey->n; i++)
 		if (strcmp(survey->hosts[i].address, address) == 0)
-			return;
+			return &survey->hosts[i];
 	if (survey->n == sizeof survey->hosts / sizeof *survey->hosts)
 		hosts_fail(CLI_FAILED, "the hosts name too many other hosts", NULL, NULL);
 	struct surveyed_host *host = &survey->hosts[survey->n++];
 
 	host->address = address;
-	printable_line(stderr, "reading the files of %s", address);
-	if (!remote_run(c, address, "export", NULL, &archive))
-		return;
+	if (!survey->is_quiet)
+		printable_line(stderr, "reading the files of %s", address);
+	if (!remote_capture(c, address, "moldau hosts export", NULL, &archive, &errors)) {
+		host->is_empty = strstr(errors, EXPORT_EMPTY) != NULL;
+		if (!host->is_empty)
+			hosts_show_lines(errors);
+		return host;
+	}
 	host->files = hosts_format("%s/%d", scratch, survey->n);
 	unpack(archive, host->files);
 	read_facts(survey, host);
 	if (!fs_exists(hosts_path(host->files, HOSTS_MANIFEST))) {
 		host->node = read_node_id(host);
-		return;
+		return host;
 	}
 	host->inventory = inventory_read(hosts_path(host->files, HOSTS_MANIFEST), &host->node);
 	consider_inventory(survey, host->inventory, address);
+	return host;
+}
+
+bool survey_is_covered_by(const struct survey *survey, const struct inventory *inventory)
+{
+	if (survey->newest && !inventory_descends_from(inventory, survey->newest))
+		return false;
+	for (int i = 0; i < survey->n; i++)
+		if (survey->hosts[i].inventory && !inventory_descends_from(inventory, survey->hosts[i].inventory))
+			return false;
+	return true;
 }
 
 struct survey *survey_run(const struct cli *c, const struct hosts_names *addresses, const char *scratch)
@@ -110,11 +136,11 @@ struct survey *survey_run(const struct cli *c, const struct hosts_names *address
 
 	/* Once an inventory is known, it says better than the caller which machines are still hosts. */
 	for (int i = 0; i < addresses->n && !survey->newest; i++)
-		ask_host(c, survey, addresses->v[i], scratch);
+		(void)survey_ask(c, survey, addresses->v[i], scratch);
 	while (survey->newest != asked) {
 		asked = survey->newest;
 		for (int i = 0; i < asked->n && asked == survey->newest; i++)
-			ask_host(c, survey, asked->hosts[i].address, scratch);
+			(void)survey_ask(c, survey, asked->hosts[i].address, scratch);
 	}
 	for (int i = 0; i < survey->n; i++)
 		if (survey->hosts[i].files)

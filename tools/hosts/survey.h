@@ -10,11 +10,17 @@ struct surveyed_host {
 	int node;
 	struct inventory *inventory;	/* its manifest; NULL: it was set up by hand */
 	const char *cluster_id, *settings_digest;	/* then */
+	bool is_empty;			/* it has Moldau, but no files yet */
+	bool is_of_0_7;			/* that release has no provisional changes */
+	bool has_quorum;		/* it has got a new connection to the quorum */
+	bool is_ready, is_provisional, has_new_programs;	/* export.h */
+	const char *installed_broker, *installed_quorum, *digests;	/* of its last archive; NULL: unknown */
 };
 
 struct survey {
 	struct surveyed_host hosts[2 * INVENTORY_HOSTS_MAX];
 	int n;
+	bool is_quiet;			/* it shows no progress */
 	struct inventory *newest;	/* of the quorum and the hosts; NULL: all were set up by hand */
 	const char *administrator;	/* an entry of initial.scram.users, as the quorum has it; NULL: unknown */
 };
@@ -24,6 +30,11 @@ struct survey {
  * none responds, or if they are of different clusters.
  */
 struct survey *survey_run(const struct cli *c, const struct hosts_names *addresses, const char *scratch);
+/* Adds one machine to a survey, which starts zeroed, unless it has that one already. */
+const struct surveyed_host *survey_ask(const struct cli *c, struct survey *survey, const char *address,
+				       const char *scratch);
+/* Whether the inventory has every change that the quorum and the hosts have taken from an archive. */
+bool survey_is_covered_by(const struct survey *survey, const struct inventory *inventory);
 /* NULL: it did not respond, or the machine at its address is another host. */
 const struct surveyed_host *survey_find(const struct survey *survey, const struct inventory_host *host);
 /* An inventory of hosts that were set up by hand. */

@@ -1,0 +1,259 @@
+/* edits.c - see edits.h. */
+#include "edits.h"
+
+#include <string.h>
+
+#include "base/properties_edit.h"
+#include "base/strings.h"
+#include "differences.h"
+#include "on_host/host_files.h"
+#include "os/disk/fs_os.h"
+#include "remote.h"
+#include "tools/admin/record_settings.h"
+
+struct versions {			/* of one settings file of a host */
+	struct properties installed, edited;
+};
+
+struct merge {
+	const struct directory *d;
+	const struct survey *survey;
+	const struct hosts_names *overwritten;
+	struct versions brokers[INVENTORY_HOSTS_MAX];	/* of the hosts that have sent their files */
+	int brokers_n, conflicts;
+};
+
+static bool is_dropped(const struct merge *m, const char *name)
+{
+	const char *option;
+
+	for (int i = 0; (option = cli_values(m->d->cli, "overwrite", i)) != NULL; i++)
+		if (strcmp(option, name) == 0)
+			return true;
+	return false;
+}
+
+static void report_conflict(struct merge *m, const char *name, const char *description)
+{
+	if (hosts_names_have(m->overwritten, name))
+		return;
+	printable_line(stderr, "conflict: %s", description);
+	m->conflicts++;
+}
+
+/* ---- settings ---- */
+
+static bool agree(const struct properties *a, const struct properties *b, const char *name)
+{
+	const struct property *in_a = properties_find(a, name), *in_b = properties_find(b, name);
+
+	if (!in_a || !in_b)
+		return in_a == in_b;
+	return strcmp(in_a->value, in_b->value) == 0;
+}
+
+static struct hosts_names list_edits(const struct versions *file)
+{
+	struct hosts_names names = { 0 };
+
+	for (uint32_t i = 0; i < file->edited.n; i++)
+		if (!agree(&file->installed, &file->edited, file->edited.v[i].name))
+			hosts_names_add(&names, file->edited.v[i].name);
+	for (uint32_t i = 0; i < file->installed.n; i++)
+		if (!properties_find(&file->edited, file->installed.v[i].name))
+			hosts_names_add(&names, file->installed.v[i].name);
+	return names;
+}
+
+static void take_setting(struct merge *m, const char *path, const struct versions *file, const char *name,
+			 const char *where)
+{
+	struct properties own = hosts_read_settings(path);
+	const struct property *edit = properties_find(&file->edited, name);
+	const char *old = differences_format_value(properties_find(&own, name)), *new = differences_format_value(edit);
+
+	if (agree(&own, &file->edited, name) || is_dropped(m, name))
+		return;
+	if (!agree(&own, &file->installed, name)) {
+		report_conflict(m, name, hosts_format("%s is %s in %s, but %s on %s", name, old, path, new, where));
+		return;
+	}
+	hosts_write(path, hosts_adopt(properties_edit_set(hosts_read(path), name, edit ? edit->value : NULL)));
+	hosts_say(m->d->cli, "%s: %s: %s -> %s, as edited on %s", path + strlen(m->d->path) + 1, name, old, new, where);
+}
+
+static struct properties parse_record(const struct surveyed_host *found, const char *text)
+{
+	const char *path = hosts_path(found->files, ".record");
+
+	hosts_write(path, text);
+	return hosts_read_settings(path);
+}
+
+/* Release 0.7.0 has the record, but does not export it. */
+static const char *fetch_record(const struct cli *c, const struct surveyed_host *found, const char *name)
+{
+	const char *errors, *command = hosts_format("cat " HOST_FILES_RECORD "/%s", name);
+	struct bytes text;
+
+	if (!found->is_of_0_7 || !remote_capture(c, found->address, command, NULL, &text, &errors))
+		return NULL;
+	return (const char *)text.p;
+}
+
+static void take_settings(struct merge *m, const struct inventory_host *host, const struct surveyed_host *found,
+			  const char *name, const char *record)
+{
+	const char *path = directory_host_file(m->d, host, name), *on_host = hosts_path(found->files, name);
+
+	if (!record)
+		record = fetch_record(m->d->cli, found, name);
+	if (!record) {
+		hosts_warn("host %d cannot tell which settings were edited there; compare them yourself", host->node);
+		differences_show(m->d->cli, hosts_format("from host %d to %s", host->node, path), on_host, path, NULL);
+		return;
+	}
+	struct versions file = { parse_record(found, record), hosts_read_settings(on_host) };
+	struct hosts_names edits = list_edits(&file);
+
+	for (int i = 0; i < edits.n; i++)
+		take_setting(m, path, &file, edits.v[i], "the host");
+	if (strcmp(name, HOSTS_BROKER_CONF) == 0)
+		m->brokers[m->brokers_n++] = file;
+}
+
+/* ---- other files ---- */
+
+static const char *hash_file(const char *path)
+{
+	return fs_exists(path) ? hosts_hash_bytes(hosts_read_bytes(path)) : "";
+}
+
+/* NULL: it is unknown. An earlier release may have installed another archive since the digests were written. */
+static const char *find_installed_hash(const struct surveyed_host *found, const char *name)
+{
+	struct properties digests = parse_record(found, found->digests ? found->digests : "");
+	const char *manifest = hash_file(hosts_path(found->files, HOSTS_MANIFEST));
+
+	if (!str_is(str_of(hosts_setting(&digests, HOSTS_MANIFEST)), manifest))
+		return NULL;
+	return hosts_setting(&digests, name);
+}
+
+static void copy_file(const struct merge *m, const struct inventory_host *host, const char *from, const char *name)
+{
+	hosts_write_bytes(directory_host_file(m->d, host, name), hosts_read_bytes(from));
+	hosts_say(m->d->cli, "host-%d/%s: as edited on the hosts", host->node, name);
+}
+
+static bool have_all_hosts(const struct survey *survey, const char *name, const char *hash)
+{
+	for (int i = 0; i < survey->n; i++)
+		if (survey->hosts[i].files && strcmp(hash_file(hosts_path(survey->hosts[i].files, name)), hash) != 0)
+			return false;
+	return true;
+}
+
+static void take_file(struct merge *m, const struct inventory_host *host, const struct surveyed_host *found,
+		      const char *name)
+{
+	const char *path = directory_host_file(m->d, host, name), *on_host = hosts_path(found->files, name);
+	const char *own = hash_file(path), *edited = hash_file(on_host), *installed = find_installed_hash(found, name);
+
+	if (strcmp(own, edited) == 0 || str_is(str_of(installed), edited) || is_dropped(m, name))
+		return;
+	if (own[0] && !installed) {
+		hosts_warn("%s differs from the file on the host, and will replace it", path);
+		return;
+	}
+	if (own[0] && strcmp(own, installed) != 0) {
+		report_conflict(m, name, hosts_format("%s has changed both here and on the host", path));
+		return;
+	}
+	copy_file(m, host, on_host, name);
+	if (!have_all_hosts(m->survey, name, edited))
+		return;
+	for (int i = 0; i < m->d->inventory->n; i++) {
+		const struct inventory_host *absent = &m->d->inventory->hosts[i];
+
+		if (survey_find(m->survey, absent))
+			continue;
+		if (strcmp(hash_file(directory_host_file(m->d, absent, name)), own) == 0)
+			copy_file(m, absent, on_host, name);
+	}
+}
+
+/* ---- the hosts ---- */
+
+static bool is_generated(const char *name)
+{
+	return strcmp(name, HOSTS_MANIFEST) == 0 || strcmp(name, HOSTS_CA) == 0 || strcmp(name, HOSTS_IDENTITY) == 0;
+}
+
+static void take_host(struct merge *m, const struct inventory_host *host, const struct surveyed_host *found)
+{
+	struct hosts_files files = hosts_list_files(found->files);
+
+	for (int i = 0; i < files.n; i++) {
+		const char *name = files.names[i];
+
+		if (strcmp(name, HOSTS_BROKER_CONF) == 0)
+			take_settings(m, host, found, name, found->installed_broker);
+		else if (strcmp(name, HOSTS_QUORUM_CONF) == 0)
+			take_settings(m, host, found, name, found->installed_quorum);
+		else if (!is_generated(name))
+			take_file(m, host, found, name);
+	}
+}
+
+/*
+ * A lost host cannot send its edits. If all other hosts have left a value behind, its successor must not return to it:
+ * with a shorter retention, it would delete the records of every partition that it leads.
+ */
+static void share_edit(struct merge *m, const char *path, const struct versions *file, const char *name)
+{
+	struct properties own = hosts_read_settings(path);
+	bool is_unanimous = true;
+
+	if (!agree(&own, &file->installed, name) || strstr(name, "listeners"))
+		return;
+	for (int i = 0; i < m->brokers_n; i++) {
+		if (agree(&own, &m->brokers[i].edited, name))
+			return;
+		is_unanimous &= agree(&file->edited, &m->brokers[i].edited, name);
+	}
+	if (is_unanimous)
+		take_setting(m, path, file, name, "all other hosts");
+	else if (record_settings_include(name))
+		report_conflict(m, name, hosts_format("the other hosts have various values of %s, and %s has none of them",
+						      name, path));
+}
+
+static void share_edits(struct merge *m, const struct inventory_host *absent)
+{
+	for (int i = 0; i < m->brokers_n; i++) {
+		struct hosts_names edits = list_edits(&m->brokers[i]);
+
+		for (int k = 0; k < edits.n; k++)
+			share_edit(m, directory_host_file(m->d, absent, HOSTS_BROKER_CONF), &m->brokers[i], edits.v[k]);
+	}
+}
+
+void edits_take(const struct directory *d, const struct survey *survey, const struct hosts_names *overwritten)
+{
+	struct merge m = { .d = d, .survey = survey, .overwritten = overwritten };
+
+	for (int i = 0; i < d->inventory->n; i++) {
+		const struct surveyed_host *found = survey_find(survey, &d->inventory->hosts[i]);
+
+		if (found && found->inventory)
+			take_host(&m, &d->inventory->hosts[i], found);
+	}
+	for (int i = 0; i < d->inventory->n; i++)
+		if (!survey_find(survey, &d->inventory->hosts[i]))
+			share_edits(&m, &d->inventory->hosts[i]);
+	if (m.conflicts > 0)
+		hosts_fail(CLI_FAILED, "edits on the hosts conflict with the directory", "No host was changed.",
+			   "Make both agree, or run \"moldau hosts apply\" with --set NAME=VALUE, or with "
+			   "--overwrite NAME for the directory's value.");
+}
