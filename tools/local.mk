@@ -24,6 +24,7 @@ moldau_SOURCES += %D%/hosts/credentials_csv.c %D%/hosts/credentials_csv.h
 moldau_SOURCES += %D%/hosts/lease.c %D%/hosts/lease.h
 moldau_SOURCES += %D%/hosts/on_host/lockout.c %D%/hosts/on_host/lockout.h
 moldau_SOURCES += %D%/hosts/edits.c %D%/hosts/edits.h
+moldau_SOURCES += %D%/hosts/rollout/apply.c %D%/hosts/rollout/apply.h %D%/hosts/rollout/client_check.c %D%/hosts/rollout/client_check.h %D%/hosts/rollout/rollout.c %D%/hosts/rollout/rollout.h
 moldau_CPPFLAGS = $(AM_CPPFLAGS) -DSBINDIR='"$(sbindir)"'
 moldau_CFLAGS = $(AM_CFLAGS) $(MSGPACK_CFLAGS)
 moldau_LDADD = $(BACKUP_LIBS) $(TIER_FORMAT_LIBS) src/group/libgroup.a $(PART_LIBS) $(CONTROL_LIBS) $(LOG_LIBS) $(CLIENT_LIBS) $(CONTROLLER_LIBS) $(OS_LIBS) src/ipc/libipc.a src/wire/libwire.a src/wire/libcodec.a $(CONF_LIBS) $(BASE_LIBS) \

@@ -2,28 +2,15 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/conf.h"
+#include "administrator.h"
+#include "base/strings.h"
 #include "bucket.h"
 #include "signer.h"
 #include "host_probe.h"
 #include "os/disk/fs_os.h"
+#include "os/run_os.h"
+#include "rollout/apply.h"
 #include "verbs.h"
-
-/* By its number or its address. NULL: the cluster has no such host. */
-static struct inventory_host *find_host(const struct directory *d, const char *word)
-{
-	int64_t node;
-
-	if (conf_parse_int(str_of(word), &node) && node > 0 && node <= INT32_MAX)
-		return inventory_find_node(d->inventory, (int)node);
-	return inventory_find_address(d->inventory, inventory_check_address(word));
-}
-
-static _Noreturn void fail_on_unknown_host(const struct directory *d, const char *word)
-{
-	hosts_fail(CLI_USAGE, "the cluster has no such host", word,
-		   hosts_format("\"moldau hosts status %s\" lists its hosts.", hosts_quote(d->path)));
-}
 
 static const char *read_zone(const struct cli *c, const char *default_zone)
 {
@@ -61,10 +48,20 @@ static void check_certificates(const struct directory *d, const char *address)
 	signer_check_own_certificate(d->cli, d->inventory, address);
 }
 
-static void show_all_installs(const struct directory *d, const char *options)
+/* Applies the change, or says how to. `first`, which may be NULL, needs its archive before the other hosts. */
+static int finish(const struct directory *d, const struct inventory_host *first, const char *install_options)
 {
+	if (cli_has(d->cli, "apply"))
+		return apply_directory(d);
+	hosts_say(d->cli, "Give the change to the hosts:");
+	directory_show_apply(d);
+	hosts_say(d->cli, "Or install the archives yourself, one after the other:");
+	if (first)
+		directory_show_install(d, first, install_options);
 	for (int i = 0; i < d->inventory->n; i++)
-		directory_show_install(d, &d->inventory->hosts[i], options);
+		if (&d->inventory->hosts[i] != first)
+			directory_show_install(d, &d->inventory->hosts[i], install_options);
+	return directory_print_result(d);
 }
 
 static struct inventory_host *append_host(const struct directory *d, const char *address, const char *bound_address)
@@ -103,12 +100,12 @@ int hosts_add(const struct cli *c)
 			   hosts_format("%s is host %d already, in the zone %s", address, host->node, host->zone), NULL,
 			   "To give it another zone, run \"moldau hosts replace\" with --zone.");
 	directory_publish(&d);
-	hosts_say(c, "%s is %shost %d, in the zone %s. Install its archive there:", address, how, host->node,
-		  host->zone);
-	directory_show_install(&d, host, "");
-	hosts_say(c, "Then move its share of the partitions to it:");
+	hosts_say(c, "%s is %shost %d, in the zone %s.", address, how, host->node, host->zone);
+	int status = finish(&d, host, "");
+
+	hosts_say(c, "Then move its share of the partitions to the new host:");
 	hosts_say(c, "  moldau rebalance --profile %s", d.inventory->profile);
-	return directory_print_result(&d);
+	return status;
 }
 
 /* Two machines with one node.id would each take the other's place in the cluster. */
@@ -120,14 +117,13 @@ static void refuse_running_host(const struct directory *d, const struct inventor
 
 static struct inventory_host *find_host_to_replace(const struct directory *d, const char *new_address)
 {
-	struct inventory_host *host = find_host(d, d->cli->args[2]);
+	struct inventory_host *host = directory_find_host(d, d->cli->args[2]);
 	struct inventory_host *occupant = new_address ? inventory_find_address(d->inventory, new_address) : NULL;
 
 	/* The same command has run before, so the host that it names has its new address already. */
 	if (!host && occupant && str_is(str_of(occupant->former_address), inventory_check_address(d->cli->args[2])))
 		return occupant;
-	if (!host)
-		fail_on_unknown_host(d, d->cli->args[2]);
+	host = directory_require_host(d, d->cli->args[2]);
 	if (occupant && occupant != host)
 		hosts_fail(CLI_USAGE, hosts_format("%s is the address of host %d", new_address, occupant->node), NULL,
 			   NULL);
@@ -141,6 +137,17 @@ static void advise_on_leak(const struct directory *d)
 		  hosts_quote(d->path));
 }
 
+/* Only `rotate` makes a new CA, and it needs a machine for every host. */
+static int leave_to_rotation(const struct directory *d, const struct inventory_host *host)
+{
+	(void)unlink(directory_host_file(d, host, HOSTS_IDENTITY));
+	directory_publish(d);
+	hosts_say(d->cli, "Host %d is at %s. To give it a certificate and install it, run: moldau hosts rotate %s",
+		  host->node, host->address, hosts_quote(d->path));
+	(void)directory_print_result(d);
+	return cli_has(d->cli, "apply") ? CLI_FAILED : CLI_OK;
+}
+
 int hosts_replace(const struct cli *c)
 {
 	struct directory d = directory_open(c);
@@ -148,10 +155,13 @@ int hosts_replace(const struct cli *c)
 	const char *bound_address = NULL;
 	const char *address = c->n_args > 3 ? inventory_check_host(c->args[3], &bound_address) : NULL;
 	struct inventory_host *host = find_host_to_replace(&d, address);
-	struct signer signer = signer_load(&d);
+	bool awaits_rotation = cli_has(c, "force") && !signer_is_available(&d);
+	struct signer signer = { .authority = NULL };
 
+	if (!awaits_rotation)
+		signer = signer_load(&d);
 	/* A command that is repeated must not revoke the certificate that the new machine may have by now. */
-	if (find_host(&d, c->args[2]))
+	if (directory_find_host(&d, c->args[2]))
 		signer_revoke(&d, host);
 	if (address)
 		host->bound_address = bound_address;
@@ -166,27 +176,42 @@ int hosts_replace(const struct cli *c)
 	host->adopted_settings = NULL;
 	check_certificates(&d, host->address);
 	directory_follow_inventory(&d, before);
+	if (awaits_rotation)
+		return leave_to_rotation(&d, host);
 	signer_issue(&d, &signer, host);
 	directory_publish(&d);
-	hosts_say(c, "Host %d is at %s, and has a new key. Install its archive there:", host->node, host->address);
-	directory_show_install(&d, host, "");
-	hosts_say(c, "The old key works until the other hosts have their archives too. They do not restart:");
-	for (int i = 0; i < d.inventory->n; i++)
-		if (&d.inventory->hosts[i] != host)
-			directory_show_install(&d, &d.inventory->hosts[i], "");
+	hosts_say(c, "Host %d is at %s, and has a new key. The old key works until all hosts have this change.",
+		  host->node, host->address);
+	int status = finish(&d, host, "");
+
 	advise_on_leak(&d);
-	return directory_print_result(&d);
+	return status;
+}
+
+/* The cluster refuses that for a broker that still has replicas. Health then names the broker. */
+static void unregister_broker(const struct directory *d, int node)
+{
+	struct login_option login = administrator_choose_login(d, NULL);
+	const char *output, *errors;
+
+	if (!login.name)
+		return;
+	const char *option = hosts_format("--%s=%s", login.name, login.value);
+	const char *const arguments[] = { "brokers", "unregister", hosts_format("%d", node), option, NULL };
+
+	if (hosts_run_moldau(arguments, RUN_INHERIT, &output, &errors) != CLI_OK)
+		hosts_show_lines(errors);
 }
 
 int hosts_remove(const struct cli *c)
 {
 	struct directory d = directory_open(c);
-	struct inventory_host *found = find_host(&d, c->args[2]);
+	struct inventory_host *found = directory_find_host(&d, c->args[2]);
 
 	if (!found) {
 		directory_publish(&d);
 		hosts_say(c, "%s has no host %s, so there is nothing to remove.", d.path, c->args[2]);
-		return directory_print_result(&d);
+		return cli_has(c, "apply") ? apply_directory(&d) : directory_print_result(&d);
 	}
 	const struct inventory_host host = *found;
 	struct inventory_host *end = d.inventory->hosts + d.inventory->n;
@@ -202,12 +227,16 @@ int hosts_remove(const struct cli *c)
 	directory_publish(&d);
 	(void)unlink(directory_archive(&d, &host));
 	(void)fs_remove_tree(directory_of_host(&d, &host));
-	hosts_say(c, "Host %d is removed from %s. The cluster forgets it with:", host.node, d.path);
-	hosts_say(c, "  moldau brokers unregister %d --profile %s", host.node, d.inventory->profile);
-	hosts_say(c, "Its key works until the other hosts have their archives. They do not restart:");
-	show_all_installs(&d, "");
+	hosts_say(c, "Host %d is removed from %s. Its key works until all hosts have this change.", host.node, d.path);
+	if (cli_has(c, "apply"))
+		unregister_broker(&d, host.node);
+	else
+		hosts_say(c, "The cluster forgets it with: moldau brokers unregister %d --profile %s", host.node,
+			  d.inventory->profile);
+	int status = finish(&d, NULL, "");
+
 	advise_on_leak(&d);
-	return directory_print_result(&d);
+	return status;
 }
 
 int hosts_renew(const struct cli *c)
@@ -226,17 +255,16 @@ int hosts_renew(const struct cli *c)
 	directory_follow_inventory(&d, before);
 	directory_publish(&d);
 	hosts_say(c, "The hosts have new certificates, which are valid until %s.", hosts_date(signer.expires_s));
-	if (before->has_own_certificates == d.inventory->has_own_certificates) {
-		hosts_say(c, "Install the archives. Nothing restarts:");
-		show_all_installs(&d, "");
-	} else {
-		hosts_say(c, "Let the clients trust %s. Then install the archives, one after the other:",
-			  directory_file(&d, DIRECTORY_CLIENTS_CA));
-		show_all_installs(&d, " --restart");
-	}
-	hosts_say(c, "Then check that all hosts use them:");
-	hosts_say(c, "  moldau hosts status %s", hosts_quote(d.path));
-	return directory_print_result(&d);
+	if (before->has_own_certificates == d.inventory->has_own_certificates)
+		return finish(&d, NULL, "");
+	const char *trusted = directory_file(&d, DIRECTORY_CLIENTS_CA);
+
+	/* The checks would pass, since the administrator has the new CA already. */
+	if (cli_has(c, "apply"))
+		hosts_fail(CLI_FAILED, "the clients need the new CA before the hosts can use it", trusted,
+			   "Let all clients trust that file too, and then run \"moldau hosts apply\".");
+	hosts_say(c, "Let the clients trust %s first.", trusted);
+	return finish(&d, NULL, " --restart");
 }
 
 int hosts_update(const struct cli *c)
@@ -245,10 +273,11 @@ int hosts_update(const struct cli *c)
 	bucket_check_options(c);
 	struct directory d = directory_open(c);
 
+	if (cli_has(c, "apply"))
+		return apply_directory(&d);
 	bucket_apply_options(&d);
 	directory_apply_set_options(&d);
 	directory_publish(&d);
-	hosts_say(c, "The archives have the present files. Install them, one after the other:");
-	show_all_installs(&d, " --restart");
-	return directory_print_result(&d);
+	hosts_say(c, "The archives have the present files.");
+	return finish(&d, NULL, " --restart");
 }

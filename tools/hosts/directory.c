@@ -139,8 +139,37 @@ const char *directory_find_identity(const struct directory *d)
 	return own;
 }
 
-/* The listener for applications, or the first one of a broker that was set up by hand. */
-static const char *find_clients_endpoint(const struct directory *d, const struct inventory_host *host)
+struct quorum_access directory_find_quorum(const struct directory *d)
+{
+	struct quorum_access access = quorum_access_of_broker(directory_of_host(d, &d->inventory->hosts[0]));
+
+	if (access.certificate) {
+		access.certificate = access.key = directory_find_identity(d);
+		access.ca = directory_file(d, HOSTS_CA);
+	}
+	return access;
+}
+
+struct inventory_host *directory_find_host(const struct directory *d, const char *word)
+{
+	int64_t node;
+
+	if (conf_parse_int(str_of(word), &node) && node > 0 && node <= INT32_MAX)
+		return inventory_find_node(d->inventory, (int)node);
+	return inventory_find_address(d->inventory, inventory_check_address(word));
+}
+
+struct inventory_host *directory_require_host(const struct directory *d, const char *word)
+{
+	struct inventory_host *host = directory_find_host(d, word);
+
+	if (!host)
+		hosts_fail(CLI_USAGE, "the cluster has no such host", word,
+			   hosts_format("\"moldau hosts status %s\" lists its hosts.", hosts_quote(d->path)));
+	return host;
+}
+
+const char *directory_find_clients_endpoint(const struct directory *d, const struct inventory_host *host)
 {
 	struct properties settings = hosts_read_settings(directory_host_file(d, host, HOSTS_BROKER_CONF));
 	const char *list = host_settings_advertised(&settings);
@@ -156,10 +185,10 @@ static const char *find_clients_endpoint(const struct directory *d, const struct
 
 const char *directory_list_brokers(const struct directory *d)
 {
-	const char *list = find_clients_endpoint(d, &d->inventory->hosts[0]);
+	const char *list = directory_find_clients_endpoint(d, &d->inventory->hosts[0]);
 
 	for (int i = 1; i < d->inventory->n; i++)
-		list = hosts_format("%s,%s", list, find_clients_endpoint(d, &d->inventory->hosts[i]));
+		list = hosts_format("%s,%s", list, directory_find_clients_endpoint(d, &d->inventory->hosts[i]));
 	return list;
 }
 
@@ -208,12 +237,17 @@ void directory_check_set_options(const struct cli *c)
 				   "\"man moldau-broker.conf\" lists the settings.");
 	}
 	conf_free(conf);
+	for (int i = 0; (option = cli_values(c, "unset", i)) != NULL; i++)
+		if (!option[0] || option[strspn(option, HOSTS_NAME_CHARACTERS)])
+			hosts_fail(CLI_USAGE, "--unset takes the name of a setting", option, NULL);
 }
 
 void directory_apply_set_options(const struct directory *d)
 {
 	const char *option, *value;
 
+	for (int i = 0; (option = cli_values(d->cli, "unset", i)) != NULL; i++)
+		directory_set_on_brokers(d, option, NULL);
 	for (int i = 0; (option = cli_values(d->cli, "set", i)) != NULL; i++) {
 		const char *name = split_set_option(option, &value);
 
@@ -350,7 +384,8 @@ void directory_publish(const struct directory *d)
 		hosts_write_bytes(directory_archive(d, host), archive_pack(directory_of_host(d, host), HOSTS_MANIFEST));
 	}
 	bucket_write_store_settings(d);
-	administrator_update(d);
+	if (!d->is_temporary)
+		administrator_update(d);
 }
 
 void directory_show_install(const struct directory *d, const struct inventory_host *host, const char *options)
@@ -359,10 +394,13 @@ void directory_show_install(const struct directory *d, const struct inventory_ho
 		  hosts_quote(directory_archive(d, host)));
 }
 
-int directory_print_result(const struct directory *d)
+void directory_show_apply(const struct directory *d)
 {
-	if (!cli_json(d->cli))
-		return CLI_OK;
+	hosts_say(d->cli, "  moldau hosts apply %s", hosts_quote(d->path));
+}
+
+json_t *directory_describe(const struct directory *d)
+{
 	json_t *hosts = json_array();
 
 	for (int i = 0; i < d->inventory->n; i++) {
@@ -373,8 +411,13 @@ int directory_print_result(const struct directory *d)
 						       host->has_quorum_node, "archive",
 						       json_string(directory_archive(d, host))));
 	}
-	cli_print_json(json_pack("{s:s, s:s, s:s, s:o}", "name", d->inventory->name, "profile", d->inventory->profile,
-				 "bootstrap", directory_list_brokers(d), "hosts", hosts),
-		       JSON_INDENT(2));
+	return json_pack("{s:s, s:s, s:s, s:o}", "name", d->inventory->name, "profile", d->inventory->profile,
+			 "bootstrap", directory_list_brokers(d), "hosts", hosts);
+}
+
+int directory_print_result(const struct directory *d)
+{
+	if (cli_json(d->cli))
+		cli_print_json(directory_describe(d), JSON_INDENT(2));
 	return CLI_OK;
 }

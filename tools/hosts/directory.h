@@ -8,6 +8,7 @@
 #define TOOLS_HOSTS_DIRECTORY_H
 
 #include "inventory.h"
+#include "quorum_link.h"
 
 #define DIRECTORY_INVENTORY "cluster.json"
 #define DIRECTORY_CA_KEY "ca.key"		/* with the CA's certificate and its chain */
@@ -21,6 +22,7 @@ struct directory {
 	const struct cli *cli;
 	const char *path;		/* as it was typed */
 	struct inventory *inventory;
+	bool is_temporary;		/* a copy, to which the profile must not refer */
 };
 
 /* The name of a cluster, from the last component of the path. */
@@ -40,6 +42,13 @@ const char *directory_archive(const struct directory *d, const struct inventory_
 /* The absolute paths of what clients must trust, and of a key and certificate that the quorum accepts. */
 const char *directory_find_clients_ca(const struct directory *d);
 const char *directory_find_identity(const struct directory *d);
+/* How this machine reaches the quorum. */
+struct quorum_access directory_find_quorum(const struct directory *d);
+/* By its number or its address. If there is none, the first returns NULL and the second ends the program. */
+struct inventory_host *directory_find_host(const struct directory *d, const char *word);
+struct inventory_host *directory_require_host(const struct directory *d, const char *word);
+/* "HOST:PORT" of the listener for applications, or of the first one of a broker that was set up by hand. */
+const char *directory_find_clients_endpoint(const struct directory *d, const struct inventory_host *host);
 /* For bootstrap.servers. */
 const char *directory_list_brokers(const struct directory *d);
 
@@ -64,7 +73,11 @@ void directory_keep_own_settings(const struct directory *d, const struct directo
 void directory_publish(const struct directory *d);
 /* Prints the command that installs the host's archive. `options` is empty or begins with a space. */
 void directory_show_install(const struct directory *d, const struct inventory_host *host, const char *options);
-/* With --output json, prints the hosts and their archives. Returns CLI_OK. */
+/* Prints the command that installs all archives. */
+void directory_show_apply(const struct directory *d);
+/* A new object with the hosts and their archives. */
+json_t *directory_describe(const struct directory *d);
+/* With --output json, prints that object. Returns CLI_OK. */
 int directory_print_result(const struct directory *d);
 
 #endif

@@ -6,22 +6,29 @@ static const struct cli_option options[] = {
 	{ "zones", true, "ZONE,...", "init: the hosts' zones, in turn (default zone-1,zone-2,zone-3)" },
 	{ "zone", true, "ZONE", "add, replace: the host's zone (default: that with the fewest hosts, or the old one)" },
 	{ "profile", true, "NAME", "init, pull: the name of the new profile (default: that of the directory)" },
-	{ "set", true, "NAME=VALUE", "init, update: a setting for all brokers; may be given several times" },
-	{ "bucket", true, "NAME", "init, update: keep backups in this S3 bucket" },
-	{ "bucket-endpoint", true, "URL", "init, update: such as https://s3.eu-central-1.amazonaws.com" },
-	{ "bucket-region", true, "REGION", "init, update: the bucket's region (default us-east-1)" },
-	{ "bucket-credentials", true, "FILE", "init, update, rotate: an AWS credentials file, or the console's CSV" },
+	{ "set", true, "NAME=VALUE", "init, apply, update: a setting for all brokers; may be given several times" },
+	{ "unset", true, "NAME", "apply, update: remove a setting from all brokers; may be given several times" },
+	{ "bucket", true, "NAME", "init, apply, update: keep backups in this S3 bucket" },
+	{ "bucket-endpoint", true, "URL", "init, apply, update: such as https://s3.eu-central-1.amazonaws.com" },
+	{ "bucket-region", true, "REGION", "init, apply, update: the bucket's region (default us-east-1)" },
+	{ "bucket-credentials", true, "FILE", "init, apply, update, rotate: AWS's credentials file or CSV" },
 	{ "ca", true, "FILE", "init, rotate: sign with this CA's key and chain instead of creating a CA" },
 	{ "certificates", true, "DIR", "init, add, replace, renew, rotate: show clients your own DIR/ADDRESS.pem" },
 	{ "days", true, "N", "init, add, replace, renew, rotate: how long certificates last (default 825)" },
-	{ "restart", false, NULL, "install: restart the daemons if a changed setting needs that" },
-	{ "dry-run", false, NULL, "install: check the archive and show what it would change" },
+	{ "apply", false, NULL, "add, replace, remove, renew, update: go on with apply" },
+	{ "host", true, "HOST", "apply, check: only this host; may be given several times" },
+	{ "restart", false, NULL, "apply, install: restart all hosts; for install, the daemons that need it" },
+	{ "dry-run", false, NULL, "apply, install: check the archives and show what they would change" },
 	{ "allow-lockout", false, NULL, "apply, install: go on although clients need another port or mechanism" },
 	{ "overwrite", true, "NAME", "apply, install: drop the hosts' own edits of this setting or file" },
 	{ "provisional", false, NULL, "install, restart: keep the former files until commit or rollback" },
-	{ "ssh", true, "COMMAND", "pull, rotate: how to be root on the host %h (default \"ssh root@%h\")" },
+	{ "ssh", true, "COMMAND", 
+	  "apply, add, replace, remove, renew, update, pull, rotate: "
+	  "how to be root on the host %h (default \"ssh root@%h\")" },
 	{ "force", false, NULL, "replace, remove, pull, install, restart: go on where a check refuses" },
-	{ "timeout", true, "SECONDS", "install, restart, rotate: how long to wait until a host serves (default 600)" },
+	{ "timeout", true, "SECONDS", 
+	  "apply, check, add, replace, remove, renew, update, rotate, install, restart, commit, rollback: "
+	  "how long to wait until a host serves (default 600)" },
 	{ "output", true, "FORMAT", "table (default) or json" },
 	{ "help", false, NULL, "this text" },
 	{ NULL, false, NULL, NULL },
@@ -31,6 +38,8 @@ int cmd_hosts(int argc, char **argv)
 {
 	static const struct cli_verb verbs[] = {
 		{ "init", 2, 63, "DIR HOST HOST HOST..." },
+		{ "apply", 1, 1, "DIR" },
+		{ "check", 1, 1, "DIR" },
 		{ "install", 1, 1, "ARCHIVE|-" },
 		{ "status", 1, 1, "DIR" },
 		{ "add", 2, 2, "DIR HOST" },
@@ -48,6 +57,8 @@ int cmd_hosts(int argc, char **argv)
 	};
 	static int (*const run[])(const struct cli *c) = {
 		hosts_init,
+		hosts_apply,
+		hosts_check,
 		hosts_install,
 		hosts_status,
 		hosts_add,
@@ -67,11 +78,11 @@ int cmd_hosts(int argc, char **argv)
 
 	if (!cli_parse(
 		    &c, "moldau hosts",
-		    "moldau hosts init|install|status|add|replace|remove|renew|update|restart|pull|reset-admin|"
-		    "rotate|export [ARGUMENT]... [OPTION]...\n\n"
-		    "  moldau hosts init shop 10.0.0.1 10.0.0.2 10.0.0.3    # once, on any machine\n"
-		    "  moldau hosts install host-1.tar                      # on each host, as root\n"
-		    "  moldau health --profile shop",
+		    "moldau hosts init|apply|check|status|add|replace|remove|renew|update|pull|reset-admin|rotate|"
+		    "install|restart|commit|rollback|export [ARGUMENT]... [OPTION]...\n\n"
+		    "  moldau hosts init shop 10.0.0.1 10.0.0.2 10.0.0.3\n"
+		    "  moldau hosts apply shop\n"
+		    "  moldau hosts apply shop --set log.retention.hours=720",
 		    options, argc, argv))
 		return CLI_USAGE;
 	int verb = cli_verb(&c, verbs, sizeof verbs / sizeof *verbs);

@@ -219,10 +219,7 @@ int hosts_init(const struct cli *c)
 	directory_publish(&d);
 	hosts_say(c, "It has the CA's key and the administrator's password: keep it private, and keep a copy.");
 	hosts_say(c, "%s", "");
-	hosts_say(c, "Install each host's archive there, as root:");
-	for (int i = 0; i < d.inventory->n; i++)
-		directory_show_install(&d, &d.inventory->hosts[i], "");
-	hosts_say(c, "Then check the cluster:");
-	hosts_say(c, "  moldau health --profile %s", d.inventory->profile);
+	hosts_say(c, "Set the hosts up, by SSH:");
+	directory_show_apply(&d);
 	return directory_print_result(&d);
 }

@@ -276,6 +276,11 @@ static bool needs_certificate(const struct directory *d, const struct inventory_
 	return !is_accepted(d, identity) || lacks_name(d, host, identity);
 }
 
+static bool is_change_of_settings(const struct cli *c)
+{
+	return strcmp(c->args[0], "update") == 0 || strcmp(c->args[0], "apply") == 0;
+}
+
 void signer_follow_settings(const struct directory *d)
 {
 	for (int i = 0; i < d->inventory->n; i++) {
@@ -284,7 +289,7 @@ void signer_follow_settings(const struct directory *d)
 		if (!needs_certificate(d, host))
 			continue;
 		/* `pull` and `rotate` must get past this, since they are the way to a new CA. */
-		if (!signer_is_available(d) && strcmp(d->cli->args[0], "update") != 0) {
+		if (!signer_is_available(d) && !is_change_of_settings(d->cli)) {
 			hosts_warn("host %d needs a new certificate, and the CA's key is missing", host->node);
 			continue;
 		}

@@ -43,7 +43,7 @@ static bool advise(const struct directory *d, const struct inventory_host *host,
 	else
 		return false;
 	if (finding->state != CERTIFICATE_CURRENT)
-		directory_show_install(d, host, "");
+		directory_show_apply(d);
 	return true;
 }
 

@@ -6,6 +6,8 @@
 
 /* Where the cluster's directory is. */
 int hosts_init(const struct cli *c);
+int hosts_apply(const struct cli *c);
+int hosts_check(const struct cli *c);
 int hosts_add(const struct cli *c);
 int hosts_replace(const struct cli *c);
 int hosts_remove(const struct cli *c);

@@ -70,7 +70,7 @@ bool survey_copies_setting(struct str name)
 static bool belongs_to_brokers(struct str name)
 {
 	return meta_topic_internal(name) || str_is(name, "__remote_log_metadata") ||
-	       str_has_prefix(name, STR("__amazon_msk_canary"));
+	       str_has_prefix(name, STR("__amazon_msk_canary")) || str_has_prefix(name, STR("__moldau_check_"));
 }
 
 static bool is_internal(const source_topic *topic)

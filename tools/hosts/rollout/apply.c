@@ -1,0 +1,371 @@
+/*
+ * apply.c - `moldau hosts apply` and `check`.
+ *
+ *   1. Read all hosts, and take their edits into the directory.
+ *   2. Put the options into the directory. They are taken out again if no host keeps the change.
+ *   3. Let every host check its archive, and show what would change.
+ *   4. Change one host at a time (rollout.h), beginning with those that the cluster lacks.
+ *   5. Make the checks that are still open, and demand a healthy cluster.
+ *
+ * The command stores no progress. A second run reads from the hosts what is left to do.
+ */
+#include "apply.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#include "base/strings.h"
+#include "os/disk/fs_os.h"
+#include "rollout.h"
+#include "tools/hosts/bucket.h"
+#include "tools/hosts/edits.h"
+#include "tools/hosts/remote.h"
+#include "tools/hosts/verbs.h"
+
+#define HOST_CHECKS (CHECK_LOGIN | CHECK_RECORD | CHECK_BUCKET)
+
+enum urgency {				/* in the order in which hosts are changed */
+	URGENCY_INTERRUPTED,		/* its change may be hurting clients */
+	URGENCY_MISSING,		/* no other host can restart before it serves */
+	URGENCY_CERTIFICATE,		/* the other hosts' archives may revoke its present one */
+	URGENCY_NONE,
+};
+
+struct target {
+	const struct inventory_host *host;
+	const struct surveyed_host *found;
+	unsigned passed;		/* enum rollout_check */
+};
+
+struct application {
+	struct directory d;
+	struct survey *survey;
+	struct target targets[INVENTORY_HOSTS_MAX];
+	int n;
+	bool has_quorum;		/* when the command began */
+	struct hosts_names overwritten;
+	const char *install_options;
+};
+
+/* For undo_options(). */
+static struct directory changed, unchanged;
+
+/* ---- reading the hosts ---- */
+
+static bool is_selected(const struct directory *d, const struct inventory_host *host)
+{
+	bool is_named = !cli_has(d->cli, "host");
+	const char *word;
+
+	for (int i = 0; (word = cli_values(d->cli, "host", i)) != NULL; i++)
+		is_named |= directory_require_host(d, word) == host;
+	return is_named;
+}
+
+/* Hosts that are not selected are read too, since a new host needs their edits. */
+static void read_hosts(struct application *a)
+{
+	const struct directory *d = &a->d;
+
+	a->survey = hosts_alloc(sizeof *a->survey);
+	for (int i = 0; i < d->inventory->n; i++) {
+		const struct inventory_host *host = &d->inventory->hosts[i];
+		bool is_target = is_selected(d, host);
+		const struct surveyed_host *found = survey_ask(d->cli, a->survey, host->address, directory_make_scratch(d));
+
+		a->has_quorum |= found->has_quorum;
+		if (is_target)
+			a->targets[a->n++] = (struct target){ .host = host, .found = found };
+	}
+}
+
+static void check_hosts_match(const struct application *a)
+{
+	const struct directory *d = &a->d;
+
+	if (a->survey->newest && strcmp(a->survey->newest->id, d->inventory->id) != 0)
+		hosts_fail(CLI_FAILED, "the hosts belong to a cluster that another \"moldau hosts init\" has made", NULL,
+			   "\"moldau hosts pull\" makes its directory. Or see \"Starting over\" in moldau-hosts(1).");
+	if (!survey_is_covered_by(a->survey, d->inventory))
+		hosts_fail(CLI_FAILED, "this directory lacks changes that were made from another copy of it",
+			   "No host was changed.",
+			   hosts_format("Run \"moldau hosts pull %s\", and make your change again.", hosts_quote(d->path)));
+	for (const struct target *t = a->targets; t < a->targets + a->n; t++)
+		if (!t->found->files && !t->found->is_empty)
+			hosts_fail(CLI_FAILED,
+				   hosts_format("cannot read host %d at %s, so no host was changed", t->host->node,
+						t->host->address),
+				   "It must run, have Moldau 0.7.0 or later, and let you in as root or by --ssh.",
+				   "To go on without it, name each other host with --host.");
+}
+
+static void require_login(const struct directory *d, const char *entries)
+{
+	if (!administrator_choose_login(d, entries).name)
+		hosts_fail(CLI_FAILED, "the hosts cannot be checked without the administrator's present password", NULL,
+			   hosts_format("Copy the newest " DIRECTORY_ADMIN " to %s, or run: moldau hosts reset-admin %s",
+					d->path, hosts_quote(d->path)));
+}
+
+/* ---- the options ---- */
+
+/* Whoever names a setting means it for all hosts, whatever was edited there. */
+static void read_options(struct application *a)
+{
+	static const char *const options[] = { "set", "unset", "overwrite" };
+	const struct cli *c = a->d.cli;
+	const char *value;
+
+	a->install_options = cli_has(c, "allow-lockout") ? " --allow-lockout" : "";
+	for (size_t i = 0; i < sizeof options / sizeof *options; i++)
+		for (int k = 0; (value = cli_values(c, options[i], k)) != NULL; k++) {
+			const char *name = hosts_format("%.*s", (int)strcspn(value, "="), value);
+
+			/* The name goes through a shell here and another on the host. */
+			if (!name[0] || name[strspn(name, HOSTS_NAME_CHARACTERS)])
+				hosts_fail(CLI_USAGE, "this is not the name of a setting", name, NULL);
+			hosts_names_add(&a->overwritten, name);
+			a->install_options = hosts_format("%s --overwrite=%s", a->install_options, name);
+		}
+}
+
+static struct directory copy_directory(const struct directory *d, const char *name)
+{
+	static const char *const files[] = { HOSTS_CA, DIRECTORY_CA_KEY, DIRECTORY_ADMIN, BUCKET_BACKUP_KEY };
+	struct directory copy = *d;
+
+	copy.path = hosts_path(directory_make_scratch(d), name);
+	copy.is_temporary = true;
+	hosts_make_directory(copy.path);
+	for (size_t i = 0; i < sizeof files / sizeof *files; i++)
+		if (fs_exists(directory_file(d, files[i])))
+			hosts_write_bytes(directory_file(&copy, files[i]), hosts_read_bytes(directory_file(d, files[i])));
+	for (int i = 0; i < d->inventory->n; i++)
+		hosts_copy_files(directory_of_host(d, &d->inventory->hosts[i]),
+				 directory_of_host(&copy, &d->inventory->hosts[i]));
+	return copy;
+}
+
+/* A wrong value that stayed in the directory would stop the next change, which may be urgent. */
+static void undo_options(void)
+{
+	for (int i = 0; i < changed.inventory->n; i++) {
+		const struct inventory_host *host = &changed.inventory->hosts[i];
+		struct hosts_files files = hosts_list_files(directory_of_host(&changed, host));
+
+		hosts_copy_files(directory_of_host(&unchanged, host), directory_of_host(&changed, host));
+		for (int k = 0; k < files.n; k++)
+			if (!fs_exists(directory_host_file(&unchanged, host, files.names[k])))
+				(void)unlink(directory_host_file(&changed, host, files.names[k]));
+	}
+	directory_publish(&changed);
+	printable_line(stderr, "%s has the settings from before this command again.", changed.path);
+}
+
+static void update_directory(const struct directory *d)
+{
+	bool has_options = cli_has(d->cli, "set") || cli_has(d->cli, "unset") || cli_has(d->cli, "bucket");
+
+	if (has_options && !d->is_temporary) {
+		changed = *d;
+		unchanged = copy_directory(d, "unchanged");
+		hosts_on_failure(undo_options);
+	}
+	bucket_apply_options(d);
+	directory_apply_set_options(d);
+	directory_publish(d);
+}
+
+/* ---- the plan ---- */
+
+static bool needs_full_restart(const struct application *a, const struct target *t)
+{
+	return t->found->has_new_programs || cli_has(a->d.cli, "restart");
+}
+
+/* Returns the result of the host's dry run. */
+static json_t *try_archive(const struct application *a, const struct target *t)
+{
+	const char *command = "moldau hosts install - --dry-run --output json", *messages;
+	struct bytes output;
+
+	if (!t->found->is_of_0_7)
+		command = hosts_format("%s --provisional%s", command, a->install_options);
+	if (!remote_capture(a->d.cli, t->host->address, command, directory_archive(&a->d, t->host), &output, &messages)) {
+		hosts_show_lines(messages);
+		hosts_fail(CLI_FAILED, hosts_format("host %d refuses its archive, so no host was changed", t->host->node),
+			   NULL, "Correct what it says above, and run this command again.");
+	}
+	for (struct str rest = str_of(messages); rest.len > 0;) {
+		struct str line = str_next_field(&rest, '\n');
+
+		hosts_say(a->d.cli, "  %.*s", line.len, line.p);
+	}
+	return json_loads((const char *)output.p, 0, NULL);
+}
+
+/* Returns the host's element of "changes", as text, so that a later failure leaves nothing to free. */
+static const char *show_plan(const struct application *a, const struct target *t)
+{
+	const struct cli *c = a->d.cli;
+	json_t *tried = NULL;
+
+	hosts_say(c, "Host %d at %s:", t->host->node, t->host->address);
+	if (t->found->is_empty)
+		hosts_say(c, "  Would be installed for the first time.");
+	else
+		tried = try_archive(a, t);
+	if (t->found->has_new_programs)
+		hosts_say(c, "  Would restart with its new programs.");
+	json_t *settings = json_object_get(tried, "settings");
+	bool changes = t->found->is_empty || needs_full_restart(a, t) || json_is_true(json_object_get(tried, "changed"));
+	json_t *plan = json_pack("{s:i, s:b, s:b, s:o}", "node", t->host->node, "changed", changes, "new_programs",
+				 t->found->has_new_programs, "settings", settings ? json_incref(settings) : json_array());
+
+	json_decref(tried);
+	return hosts_dump_json(plan);
+}
+
+/* ---- the change ---- */
+
+static enum urgency find_urgency(const struct directory *d, const struct target *t)
+{
+	if (t->found->is_provisional)
+		return URGENCY_INTERRUPTED;
+	if (!t->found->is_ready)
+		return URGENCY_MISSING;
+	const char *present = hosts_read_if_exists(hosts_path(t->found->files, HOSTS_IDENTITY));
+
+	if (!str_is(str_of(present), hosts_read(directory_host_file(d, t->host, HOSTS_IDENTITY))))
+		return URGENCY_CERTIFICATE;
+	return URGENCY_NONE;
+}
+
+static void change_host(const struct application *a, struct target *t, const char *done)
+{
+	const struct rollout_change change = {
+		.installs = true,
+		.restarts = needs_full_restart(a, t),
+		.needs_login = true,
+		.options = a->install_options,
+	};
+
+	hosts_say(a->d.cli, "Changing host %d.", t->host->node);
+	/* A host that does not serve keeps the new files even if it fails, so the directory must keep them too. */
+	if (!t->found->is_ready)
+		hosts_on_failure(NULL);
+	bool works = rollout_change_host(&a->d, t->host, &change, &t->passed);
+
+	/* A new host in a cluster that serves is checked before any other host is touched. */
+	if (works && t->passed == 0 && a->has_quorum) {
+		t->passed = CHECK_LOGIN | CHECK_RECORD;
+		works = rollout_check_host(&a->d, t->host, t->passed);
+	}
+	if (!works)
+		hosts_fail(CLI_FAILED, hosts_format("the change has stopped at host %d", t->host->node),
+			   done ? hosts_format("These hosts have it: %s.", done) : "No other host was changed.",
+			   "Correct what is said above, and run \"moldau hosts apply\" again.");
+	hosts_on_failure(NULL);
+}
+
+static void change_hosts(struct application *a)
+{
+	const char *done = NULL;
+
+	for (enum urgency urgency = 0; urgency <= URGENCY_NONE; urgency++)
+		for (struct target *t = a->targets; t < a->targets + a->n; t++)
+			if (find_urgency(&a->d, t) == urgency) {
+				change_host(a, t, done);
+				done = hosts_enumerate(done, hosts_format("%d", t->host->node));
+			}
+}
+
+static void check_result(const struct application *a)
+{
+	const struct directory *d = &a->d;
+	bool is_whole = a->n == d->inventory->n, works = true;
+
+	for (const struct target *t = a->targets; works && t < a->targets + a->n; t++)
+		works = rollout_check_host(d, t->host, HOST_CHECKS & ~t->passed);
+	if (works && is_whole)
+		works = rollout_check_host(d, a->targets->host, CHECK_HEALTH);
+	if (!works)
+		hosts_fail(CLI_FAILED, "the hosts have their archives, but the cluster does not pass the checks", NULL,
+			   "Correct what is said above, and run \"moldau hosts apply\" again.");
+	if (is_whole)
+		hosts_say(d->cli, "All %d hosts are up to date, and the cluster is healthy.", a->n);
+	else
+		hosts_say(d->cli, "The named hosts are up to date. Run the command again without --host for the others.");
+	if (a->targets[a->n - 1].found->has_new_programs)
+		hosts_say(d->cli, "When you no longer need the way back, run: moldau upgrade finalize --profile %s",
+			  d->inventory->profile);
+}
+
+static void print_result(const struct directory *d, const char *plans)
+{
+	if (!cli_json(d->cli))
+		return;
+	json_t *result = directory_describe(d);
+
+	json_object_set_new(result, "changes", json_loads(hosts_format("[%s]", plans), 0, NULL));
+	cli_print_json(result, JSON_INDENT(2));
+}
+
+int apply_directory(const struct directory *d)
+{
+	struct application a = { .d = *d };
+	bool is_dry_run = cli_has(d->cli, "dry-run");
+	const char *plans = NULL;
+
+	(void)hosts_timeout_s(d->cli);
+	read_options(&a);
+	bool lacks_lease = !is_dry_run && !rollout_take_lease(d);
+
+	read_hosts(&a);
+	check_hosts_match(&a);
+	if (lacks_lease && a.has_quorum)
+		hosts_warn("this machine does not reach the quorum, so make sure that nobody else changes the hosts now");
+	if (is_dry_run) {
+		a.d = copy_directory(d, "dry-run");
+	} else {
+		administrator_repair_profile(d, a.survey->administrator);
+		require_login(d, a.survey->administrator);
+	}
+	edits_take(&a.d, a.survey, &a.overwritten);
+	update_directory(&a.d);
+	for (int i = 0; i < a.n; i++)
+		plans = hosts_enumerate(plans, show_plan(&a, &a.targets[i]));
+	if (!is_dry_run) {
+		change_hosts(&a);
+		check_result(&a);
+	}
+	print_result(d, plans);
+	return CLI_OK;
+}
+
+int hosts_apply(const struct cli *c)
+{
+	directory_check_set_options(c);
+	bucket_check_options(c);
+	struct directory d = directory_open(c);
+
+	return apply_directory(&d);
+}
+
+int hosts_check(const struct cli *c)
+{
+	struct directory d = directory_open(c);
+	const struct inventory_host *hosts = d.inventory->hosts;
+	bool works = true;
+
+	require_login(&d, NULL);
+	administrator_update(&d);
+	for (int i = 0; i < d.inventory->n; i++)
+		if (is_selected(&d, &hosts[i]))
+			works &= rollout_check_host(&d, &hosts[i], CHECK_LOGIN | CHECK_RECORD);
+	if (works && !cli_has(c, "host"))
+		works = rollout_check_host(&d, hosts, CHECK_HEALTH);
+	if (cli_json(c))
+		cli_print_json(json_pack("{s:s, s:b}", "name", d.inventory->name, "passed", works), JSON_INDENT(2));
+	return works ? CLI_OK : CLI_FAILED;
+}
