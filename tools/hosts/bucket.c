@@ -15,7 +15,6 @@
 #include "store/settings.h"
 
 #define BACKUP_KEY_BYTES 32
-#define CREDENTIALS "s3.credentials"
 #define STORE_CONF "store.conf"
 #define BUCKET_SETTING "rsm.config.storage.s3.bucket.name"
 #define ENDPOINT_SETTING "rsm.config.storage.s3.endpoint.url"
@@ -167,7 +166,7 @@ const char *bucket_try(const char *file)
 
 static const char *try_credentials(const struct directory *d, const char *credentials)
 {
-	const char *key_file = directory_absolute_file(d, "." CREDENTIALS), *file = directory_file(d, "." STORE_CONF);
+	const char *key_file = directory_absolute_file(d, "." BUCKET_CREDENTIALS), *file = directory_file(d, "." STORE_CONF);
 	const char *text = hosts_read(directory_file(d, STORE_CONF));
 
 	for (size_t i = 0; i < OPTIONS_N; i++) {
@@ -188,7 +187,7 @@ static const char *try_credentials(const struct directory *d, const char *creden
 /* If both keys fail, this machine may have no route to the bucket. Each host tries the new key too. */
 static void take_credentials_option(const struct directory *d)
 {
-	const char *present = hosts_read_if_exists(directory_host_file(d, &d->inventory->hosts[0], CREDENTIALS));
+	const char *present = hosts_read_if_exists(directory_host_file(d, &d->inventory->hosts[0], BUCKET_CREDENTIALS));
 	const char *wanted = read_credentials_option(d->cli), *failure = NULL;
 
 	bucket_write_store_settings(d);
@@ -199,7 +198,7 @@ static void take_credentials_option(const struct directory *d)
 		hosts_fail(CLI_FAILED, "the bucket works with the present key, but not with the new one",
 			   "Nothing was changed.", "Check the new key and its rights, and run this command again.");
 	}
-	distribute(d, CREDENTIALS, wanted);
+	distribute(d, BUCKET_CREDENTIALS, wanted);
 }
 
 /* A new key could not decrypt the users of the backups that exist. */
@@ -231,7 +230,7 @@ void bucket_apply_options(const struct directory *d)
 	directory_set_on_brokers(d, ENDPOINT_SETTING, cli_value(c, "bucket-endpoint", ""));
 	if (cli_has(c, "bucket-region"))
 		directory_set_on_brokers(d, REGION_SETTING, cli_value(c, "bucket-region", ""));
-	directory_set_on_brokers(d, CREDENTIALS_SETTING, HOSTS_ETC "/" CREDENTIALS);
+	directory_set_on_brokers(d, CREDENTIALS_SETTING, HOSTS_ETC "/" BUCKET_CREDENTIALS);
 	/* A bucket that was configured by hand keeps its prefix, also an empty one: its objects are below that. */
 	if (!hosts_setting(&present, BUCKET_SETTING))
 		set_unless_present(d, &present, PREFIX_SETTING, hosts_format("%s/", d->inventory->name));
@@ -286,16 +285,16 @@ void bucket_drop_other_profiles(const struct directory *d)
 
 	/* The directory itself, and then the former files that `pull` has kept. */
 	for (int number = 1; fs_exists(copy.path); number++) {
-		drop_other_profiles(directory_file(&copy, CREDENTIALS));
+		drop_other_profiles(directory_file(&copy, BUCKET_CREDENTIALS));
 		for (int node = 1; node <= d->inventory->last_node && node <= INVENTORY_HOSTS_MAX; node++)
-			drop_other_profiles(hosts_format("%s/host-%d/" CREDENTIALS, copy.path, node));
+			drop_other_profiles(hosts_format("%s/host-%d/" BUCKET_CREDENTIALS, copy.path, node));
 		copy.path = hosts_format("%s/before-pull-%d", d->path, number);
 	}
 }
 
 void bucket_take_secrets(const struct directory *d, const char *files)
 {
-	static const char *const names[] = { CREDENTIALS, BUCKET_BACKUP_KEY };
+	static const char *const names[] = { BUCKET_CREDENTIALS, BUCKET_BACKUP_KEY };
 
 	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
 		if (fs_exists(hosts_path(files, names[i])))
@@ -315,7 +314,7 @@ void bucket_replace_credentials(const struct directory *d)
 {
 	if (!cli_has(d->cli, "bucket-credentials"))
 		return;
-	if (!uses_file(d, CREDENTIALS_SETTING, CREDENTIALS))
+	if (!uses_file(d, CREDENTIALS_SETTING, BUCKET_CREDENTIALS))
 		hosts_fail(CLI_USAGE, "the brokers have no credentials of --bucket-credentials", NULL, NULL);
 	take_credentials_option(d);
 }

@@ -5,6 +5,7 @@
 #include "directory.h"
 
 #define BUCKET_BACKUP_KEY "backup.key"
+#define BUCKET_CREDENTIALS "s3.credentials"
 
 /* Ends the program if they are incomplete or wrong. The bucket is not contacted. */
 void bucket_check_options(const struct cli *c);

@@ -15,52 +15,52 @@
 
 #include "administrator.h"
 #include "bucket.h"
+#include "edits.h"
+#include "lease.h"
+#include "meta/level.h"
 #include "os/disk/fs_os.h"
+#include "os/run_os.h"
 #include "quorum_link.h"
-#include "remote.h"
+#include "rollout/rollout.h"
 #include "signer.h"
 #include "verbs.h"
 
 #define QUORUM_TIMEOUT_MS 30000
 
-static void run_on_host(const struct directory *d, const struct inventory_host *host, const char *verb,
-			const char *input)
+/* The lease is taken for each round, since its connection could not outlast the CA that it began with. */
+static void change_all(const struct directory *d, const struct rollout_change *change)
 {
-	const char *arguments = hosts_format("%s --timeout %lld", verb, (long long)hosts_timeout_s(d->cli));
+	(void)rollout_take_lease(d);
+	for (int i = 0; i < d->inventory->n; i++) {
+		const struct inventory_host *host = &d->inventory->hosts[i];
+		unsigned passed;
 
-	if (!remote_run(d->cli, host->address, arguments, input))
-		hosts_fail(CLI_FAILED,
-			   hosts_format("the secrets are not replaced yet, because host %d failed", host->node),
-			   "The old secrets may still work.",
-			   "Repair or replace that host, and run this command again. It continues from here.");
+		/* A host that was lost along with the directory has no certificate before the new CA signs. */
+		if (!fs_exists(directory_host_file(d, host, HOSTS_IDENTITY)))
+			continue;
+		if (!rollout_change_host(d, host, change, &passed))
+			hosts_fail(CLI_FAILED,
+				   hosts_format("the secrets are not replaced yet, because host %d failed", host->node),
+				   "The old secrets may still work.",
+				   "Correct what is said above, and run this command again. It continues from here.");
+	}
+	lease_release();
 }
 
 static void install_all(const struct directory *d)
 {
 	directory_publish(d);
-	for (int i = 0; i < d->inventory->n; i++) {
-		const struct inventory_host *host = &d->inventory->hosts[i];
-
-		/* A host that was lost along with the directory has no certificate before the new CA signs. */
-		if (fs_exists(directory_host_file(d, host, HOSTS_IDENTITY)))
-			run_on_host(d, host, "install - --restart", directory_archive(d, host));
-	}
+	change_all(d, &(struct rollout_change){ .installs = true });
 }
 
 static void restart_all(const struct directory *d)
 {
-	for (int i = 0; i < d->inventory->n; i++)
-		run_on_host(d, &d->inventory->hosts[i], "restart", NULL);
+	change_all(d, &(struct rollout_change){ .restarts = true });
 }
 
 static struct quorum_link *open_quorum(const struct directory *d)
 {
-	struct quorum_access access = quorum_access_of_broker(directory_of_host(d, &d->inventory->hosts[0]));
-
-	if (access.certificate) {
-		access.certificate = access.key = directory_find_identity(d);
-		access.ca = directory_file(d, HOSTS_CA);
-	}
+	struct quorum_access access = directory_find_quorum(d);
 	struct quorum_link *link = quorum_link_open(&access, QUORUM_TIMEOUT_MS);
 
 	if (!link)
@@ -109,11 +109,41 @@ static void check_is_secured(const struct directory *d)
 	(void)administrator_require_name(d);
 }
 
+/* A host of 0.7.0 would store the new first user in a form with which a broker of 0.6.0 does not start. */
+static void warn_of_way_back(const struct directory *d)
+{
+	struct quorum_link *link = open_quorum(d);
+
+	if (quorum_link_read_level(link) < META_LEVEL_EXCHANGES)
+		hosts_warn("to go back from 0.7.0 to 0.6.0 after this, remove initial.scram.users from broker.conf");
+	quorum_link_close(link);
+}
+
+static void read_hosts(const struct directory *d)
+{
+	struct survey *survey = hosts_alloc(sizeof *survey);
+	struct hosts_names overwritten = { 0 };
+	bool has_0_7 = false;
+
+	for (int i = 0; i < d->inventory->n; i++)
+		has_0_7 |= survey_ask(d->cli, survey, d->inventory->hosts[i].address, directory_make_scratch(d))->is_of_0_7;
+	/* The first host refuses the archive of such a directory, and says what to do. */
+	if (!survey_is_covered_by(survey, d->inventory))
+		return;
+	hosts_names_add(&overwritten, BUCKET_CREDENTIALS);
+	edits_take(d, survey, &overwritten);
+	if (has_0_7)
+		warn_of_way_back(d);
+	if (!administrator_choose_login(d, survey->administrator).name)
+		hosts_warn("the directory lacks the present password, so no login is checked before the last step");
+}
+
 static void begin(const struct directory *d)
 {
 	check_is_secured(d);
 	signer_check_successor(d);
 	hosts_say(d->cli, "Step 1 of 5: the hosts get the directory's present files.");
+	read_hosts(d);
 	install_all(d);
 	quorum_link_close(open_quorum(d));
 	d->inventory->rotation = signer_announce_successor(d) ? ROTATION_TRUST : ROTATION_ANNOUNCE;
@@ -155,6 +185,14 @@ static void retire(const struct directory *d)
 	d->inventory->rotation = ROTATION_KEYS;
 }
 
+/* The report tells the operator to delete the former key. */
+static void check_new_bucket_key(const struct directory *d)
+{
+	if (cli_has(d->cli, "bucket-credentials") && !rollout_check_host(d, d->inventory->hosts, CHECK_BUCKET))
+		hosts_fail(CLI_FAILED, "the bucket does not work with the new key", NULL,
+			   "Check the key and its rights, and run this command again.");
+}
+
 static void replace_keys(const struct directory *d)
 {
 	hosts_say(d->cli, "Step 5 of 5: the brokers get a new key and restart, and the administrator a new password.");
@@ -166,10 +204,44 @@ static void replace_keys(const struct directory *d)
 	restart_all(d);
 	reset_administrator(d);
 	install_all(d);
+	check_new_bucket_key(d);
 	d->inventory->rotation = ROTATION_NONE;
 	directory_publish(d);
 	(void)unlink(directory_file(d, DIRECTORY_NEXT_CA_KEY));
 	(void)unlink(directory_file(d, DIRECTORY_NEXT_CA));
+}
+
+/* The names in the output of `moldau COMMAND list`; "": there are none; NULL: the command has failed. */
+static const char *list_names(const struct directory *d, const char *command, const char *key)
+{
+	const char *login = directory_file(d, DIRECTORY_ADMIN), *output, *errors, *text = NULL;
+	const char *const arguments[] = { command, "list", "--output=json", "--command-config", login, NULL };
+	struct hosts_names names = { 0 };
+
+	if (hosts_run_moldau(arguments, RUN_INHERIT, &output, &errors) != CLI_OK)
+		return NULL;
+	json_t *rows = json_loads(output, 0, NULL);
+
+	for (size_t i = 0; i < json_array_size(rows); i++) {
+		const char *name = json_string_value(json_object_get(json_array_get(rows, i), key));
+
+		hosts_names_add(&names, hosts_format("%s", name ? name : "?"));
+	}
+	json_decref(rows);
+	for (int i = 0; i < names.n; i++)
+		text = hosts_enumerate(text, names.v[i]);
+	return text ? text : "";
+}
+
+static void report_logins(const struct directory *d)
+{
+	const char *users = list_names(d, "users", "user"), *mirrors = list_names(d, "mirror", "name");
+
+	hosts_say(d->cli, "  Check that \"moldau acls list\" and these users are all yours: %s.",
+		  users ? users : "see \"moldau users list\"");
+	if (!mirrors || mirrors[0])
+		hosts_say(d->cli, "  Replace the logins of these mirrors at their sources: %s.",
+			  mirrors ? mirrors : "see \"moldau mirror list\"");
 }
 
 static void report(const struct directory *d)
@@ -178,8 +250,7 @@ static void report(const struct directory *d)
 
 	hosts_say(c, "The CA, the hosts' keys, the brokers' key and the administrator's password are replaced.");
 	hosts_say(c, "This is left to do:");
-	hosts_say(c, "  Check \"moldau users list\" and \"moldau acls list\" for entries that are not yours.");
-	hosts_say(c, "  If \"moldau mirror list\" shows mirrors, replace their logins at their sources.");
+	report_logins(d);
 	if (d->inventory->has_own_certificates)
 		hosts_say(c, "  Have your CA revoke the former certificates of the listeners.");
 	else
@@ -187,8 +258,7 @@ static void report(const struct directory *d)
 	if (!d->inventory->has_own_certificates && fs_exists(directory_file(d, DIRECTORY_CLIENTS_CA)))
 		hosts_say(c, "  If a root of yours has signed the old CA, have it revoke that CA.");
 	bucket_report_rotation(d);
-	hosts_say(c, "  Replace the copies of %s.", d->path);
-	hosts_say(c, "  Replace the files of \"moldau backup metadata\". An old one would bring old secrets back.");
+	hosts_say(c, "  Replace your copies of %s, and any files of \"moldau backup metadata\".", d->path);
 }
 
 int hosts_rotate(const struct cli *c)
