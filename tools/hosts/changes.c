@@ -49,13 +49,16 @@ static void check_certificates(const struct directory *d, const char *address)
 }
 
 /* Applies the change, or says how to. `first`, which may be NULL, needs its archive before the other hosts. */
-static int finish(const struct directory *d, const struct inventory_host *first, const char *install_options)
+static int finish(const struct directory *d, const char *result, const struct inventory_host *first,
+		  const char *install_options)
 {
-	if (cli_has(d->cli, "apply"))
+	if (cli_has(d->cli, "apply")) {
+		hosts_say(d->cli, "%s", result);
 		return apply_directory(d);
-	hosts_say(d->cli, "Give the change to the hosts:");
+	}
+	hosts_say(d->cli, "%s %s", result, first ? "Install its archive there:" : "Install the archives:");
 	directory_show_apply(d);
-	hosts_say(d->cli, "Or install the archives yourself, one after the other:");
+	hosts_say(d->cli, "Or, one host after the other and without the checks from outside:");
 	if (first)
 		directory_show_install(d, first, install_options);
 	for (int i = 0; i < d->inventory->n; i++)
@@ -100,8 +103,8 @@ int hosts_add(const struct cli *c)
 			   hosts_format("%s is host %d already, in the zone %s", address, host->node, host->zone), NULL,
 			   "To give it another zone, run \"moldau hosts replace\" with --zone.");
 	directory_publish(&d);
-	hosts_say(c, "%s is %shost %d, in the zone %s.", address, how, host->node, host->zone);
-	int status = finish(&d, host, "");
+	const char *result = hosts_format("%s is %shost %d, in the zone %s.", address, how, host->node, host->zone);
+	int status = finish(&d, result, host, "");
 
 	hosts_say(c, "Then move its share of the partitions to the new host:");
 	hosts_say(c, "  moldau rebalance --profile %s", d.inventory->profile);
@@ -180,9 +183,8 @@ int hosts_replace(const struct cli *c)
 		return leave_to_rotation(&d, host);
 	signer_issue(&d, &signer, host);
 	directory_publish(&d);
-	hosts_say(c, "Host %d is at %s, and has a new key. The old key works until all hosts have this change.",
-		  host->node, host->address);
-	int status = finish(&d, host, "");
+	const char *result = hosts_format("Host %d is at %s, and has a new key.", host->node, host->address);
+	int status = finish(&d, result, host, "");
 
 	advise_on_leak(&d);
 	return status;
@@ -227,13 +229,14 @@ int hosts_remove(const struct cli *c)
 	directory_publish(&d);
 	(void)unlink(directory_archive(&d, &host));
 	(void)fs_remove_tree(directory_of_host(&d, &host));
-	hosts_say(c, "Host %d is removed from %s. Its key works until all hosts have this change.", host.node, d.path);
-	if (cli_has(c, "apply"))
+	if (cli_has(c, "apply")) {
+		hosts_say(c, "Host %d is removed from %s.", host.node, d.path);
 		unregister_broker(&d, host.node);
-	else
-		hosts_say(c, "The cluster forgets it with: moldau brokers unregister %d --profile %s", host.node,
-			  d.inventory->profile);
-	int status = finish(&d, NULL, "");
+	} else {
+		hosts_say(c, "Host %d is removed from %s. The cluster forgets it with:", host.node, d.path);
+		hosts_say(c, "  moldau brokers unregister %d --profile %s", host.node, d.inventory->profile);
+	}
+	int status = finish(&d, "Its key works until the other hosts have this change.", NULL, "");
 
 	advise_on_leak(&d);
 	return status;
@@ -256,15 +259,14 @@ int hosts_renew(const struct cli *c)
 	directory_publish(&d);
 	hosts_say(c, "The hosts have new certificates, which are valid until %s.", hosts_date(signer.expires_s));
 	if (before->has_own_certificates == d.inventory->has_own_certificates)
-		return finish(&d, NULL, "");
+		return finish(&d, "They need no restart.", NULL, "");
 	const char *trusted = directory_file(&d, DIRECTORY_CLIENTS_CA);
 
 	/* The checks would pass, since the administrator has the new CA already. */
 	if (cli_has(c, "apply"))
 		hosts_fail(CLI_FAILED, "the clients need the new CA before the hosts can use it", trusted,
 			   "Let all clients trust that file too, and then run \"moldau hosts apply\".");
-	hosts_say(c, "Let the clients trust %s first.", trusted);
-	return finish(&d, NULL, " --restart");
+	return finish(&d, hosts_format("Let the clients trust %s first.", trusted), NULL, " --restart");
 }
 
 int hosts_update(const struct cli *c)
@@ -278,6 +280,5 @@ int hosts_update(const struct cli *c)
 	bucket_apply_options(&d);
 	directory_apply_set_options(&d);
 	directory_publish(&d);
-	hosts_say(c, "The archives have the present files.");
-	return finish(&d, NULL, " --restart");
+	return finish(&d, "The archives have the present files.", NULL, " --restart");
 }

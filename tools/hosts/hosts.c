@@ -22,11 +22,11 @@ static const struct cli_option options[] = {
 	{ "allow-lockout", false, NULL, "apply, install: go on although clients need another port or mechanism" },
 	{ "overwrite", true, "NAME", "apply, install: drop the hosts' own edits of this setting or file" },
 	{ "provisional", false, NULL, "install, restart: keep the former files until commit or rollback" },
-	{ "ssh", true, "COMMAND", 
+	{ "ssh", true, "COMMAND",
 	  "apply, add, replace, remove, renew, update, pull, rotate: "
 	  "how to be root on the host %h (default \"ssh root@%h\")" },
 	{ "force", false, NULL, "replace, remove, pull, install, restart: go on where a check refuses" },
-	{ "timeout", true, "SECONDS", 
+	{ "timeout", true, "SECONDS",
 	  "apply, check, add, replace, remove, renew, update, rotate, install, restart, commit, rollback: "
 	  "how long to wait until a host serves (default 600)" },
 	{ "output", true, "FORMAT", "table (default) or json" },

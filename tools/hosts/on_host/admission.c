@@ -192,18 +192,6 @@ void admission_prove_certificates(const struct local_host *host)
 
 /* ---- what works now ---- */
 
-static void check_clients(const struct local_host *host, const char *file)
-{
-	if (cli_has(host->cli, "allow-lockout") || service_pid(SERVICE_BROKER) == 0)
-		return;
-	struct properties running = local_host_running_settings(SERVICE_BROKER), wanted = hosts_read_settings(file);
-	const char *lost = lockout_find(&running, &wanted);
-
-	if (lost)
-		hosts_fail(CLI_FAILED, "these settings would lock the clients out, so nothing was changed", lost,
-			   "Offer the new port or mechanism beside the old one. If you mean it, add --allow-lockout.");
-}
-
 static void check_bucket(const struct local_host *host, const char *file)
 {
 	const char *installed = HOSTS_ETC "/" HOSTS_BROKER_CONF;
@@ -227,7 +215,10 @@ void admission_check_broker(const struct local_host *host, const char *file)
 {
 	if (cli_has(host->cli, "force"))
 		return;
-	check_clients(host, file);
+	struct properties running = local_host_running_settings(SERVICE_BROKER);
+
+	if (service_pid(SERVICE_BROKER) > 0)
+		lockout_refuse(host->cli, &running, file);
 	check_bucket(host, file);
 }
 

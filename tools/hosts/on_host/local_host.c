@@ -331,10 +331,23 @@ static const char *find_expired_hosts(const struct local_host *host)
 	return expired ? hosts_format("%s, whose certificates have expired", expired) : NULL;
 }
 
+/* `apply` repairs the next host only when this command has ended, so waiting for a majority would be in vain. */
+static const char *find_absent_majority(const struct local_host *host, bool has_quorum)
+{
+	if (has_quorum || !cli_has(host->cli, "provisional"))
+		return NULL;
+	const char *absent = host_probe_absent_peers(host->inventory, host->self);
+	bool are_several = absent && strchr(absent, ',');
+
+	return are_several ? absent : NULL;
+}
+
 const char *local_host_await_serving(const struct local_host *host, bool is_first_install, bool has_quorum)
 {
 	const char *absent = await_founding(host, has_quorum);
 
+	if (!absent)
+		absent = find_absent_majority(host, has_quorum);
 	if (!absent)
 		absent = find_expired_hosts(host);
 	if (absent)

@@ -104,7 +104,7 @@ static const char *describe(const struct listener *listener)
 						   listener->protocol);
 }
 
-const char *lockout_find(const struct properties *present, const struct properties *wanted)
+static const char *find_lost_listener(const struct properties *present, const struct properties *wanted)
 {
 	struct listeners old = read_client_listeners(present), new = read_client_listeners(wanted);
 	bool is_any_kept = false;
@@ -123,4 +123,14 @@ const char *lockout_find(const struct properties *present, const struct properti
 	if (old.n > 0 && !is_any_kept)
 		return describe(&old.v[0]);
 	return NULL;
+}
+
+void lockout_refuse(const struct cli *c, const struct properties *present, const char *file)
+{
+	struct properties wanted = hosts_read_settings(file);
+	const char *lost = find_lost_listener(present, &wanted);
+
+	if (lost && !cli_has(c, "allow-lockout"))
+		hosts_fail(CLI_FAILED, "these settings would lock the clients out, so nothing was changed", lost,
+			   "Offer the new port or mechanism beside the old one. If you mean it, add --allow-lockout.");
 }

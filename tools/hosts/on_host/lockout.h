@@ -1,5 +1,5 @@
 /*
- * lockout.h - finds a change of a broker's listeners after which its present clients could not get in.
+ * lockout.h - refuses a change of a broker's listeners after which its present clients could not get in.
  *
  * A client is configured with a port, a protocol and a mechanism. Adding a listener or a mechanism passes, and so does
  * removing one of several, so clients can be moved in two changes. Replacing one in a single change does not pass.
@@ -9,7 +9,7 @@
 
 #include "tools/hosts/common.h"
 
-/* Describes the listener that the clients would lose; NULL: there is none. */
-const char *lockout_find(const struct properties *present, const struct properties *wanted);
+/* Ends the program on such a change from `present` to the settings in the file, unless it has --allow-lockout. */
+void lockout_refuse(const struct cli *c, const struct properties *present, const char *file);
 
 #endif

@@ -19,6 +19,7 @@
 #include "rollout.h"
 #include "tools/hosts/bucket.h"
 #include "tools/hosts/edits.h"
+#include "tools/hosts/on_host/lockout.h"
 #include "tools/hosts/remote.h"
 #include "tools/hosts/verbs.h"
 
@@ -189,8 +190,14 @@ static json_t *try_archive(const struct application *a, const struct target *t)
 	const char *command = "moldau hosts install - --dry-run --output json", *messages;
 	struct bytes output;
 
-	if (!t->found->is_of_0_7)
+	if (t->found->is_of_0_7) {
+		/* That release does not make this check itself. */
+		struct properties present = hosts_read_settings(hosts_path(t->found->files, HOSTS_BROKER_CONF));
+
+		lockout_refuse(a->d.cli, &present, directory_host_file(&a->d, t->host, HOSTS_BROKER_CONF));
+	} else {
 		command = hosts_format("%s --provisional%s", command, a->install_options);
+	}
 	if (!remote_capture(a->d.cli, t->host->address, command, directory_archive(&a->d, t->host), &output, &messages)) {
 		hosts_show_lines(messages);
 		hosts_fail(CLI_FAILED, hosts_format("host %d refuses its archive, so no host was changed", t->host->node),

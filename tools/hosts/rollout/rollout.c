@@ -212,13 +212,13 @@ bool rollout_change_host(const struct directory *d, const struct inventory_host 
 	*ret_passed = 0;
 	if (!read_host(&step) || !settle_interrupted_change(&step))
 		return false;
-	/* A host without a quorum may need the other hosts' archives to serve, and has nothing to go back to. */
-	if (!step.found->has_quorum)
-		return make_change(&step, change, false);
-	unsigned checks = check_before(&step);
-	bool is_provisional = !step.found->is_of_0_7;
+	bool is_provisional = step.found->files && !step.found->is_of_0_7;
+	unsigned checks = 0;
 
-	if (change->needs_login)
+	/* A host without a quorum may need the other hosts' archives to serve, so the caller checks it later. */
+	if (step.found->has_quorum)
+		checks = check_before(&step);
+	if (step.found->has_quorum && change->needs_login)
 		checks |= CHECK_LOGIN;
 	if (!make_change(&step, change, is_provisional))
 		return false;
