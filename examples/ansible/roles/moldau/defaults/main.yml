@@ -12,6 +12,9 @@ moldau_command: moldau
 moldau_path: "{{ moldau_home }}/bin:/usr/local/bin:/usr/bin:/bin"
 # How long to wait for a host to catch up, and for the cluster to be healthy.
 moldau_wait_seconds: 600
+# More options for "moldau hosts install", such as ["--allow-lockout"].
+moldau_install_options: []
 
+moldau_check: ["{{ moldau_local_command }}", hosts, check, "{{ moldau_directory }}"]
 moldau_cluster: "{{ lookup('ansible.builtin.file', moldau_directory + '/cluster.json') | from_json }}"
 moldau_host: "{{ moldau_cluster.hosts | selectattr('address', 'equalto', moldau_address | lower) | list }}"

@@ -1,13 +1,4 @@
-- name: Wait until the cluster can do without this host
-  ansible.builtin.import_tasks: health.yml
-
-- name: Run moldau hosts restart
-  become: true
-  ansible.builtin.command:
-    argv: ["{{ moldau_command }}", hosts, restart, --timeout, "{{ moldau_wait_seconds }}"]
-  environment:
-    PATH: "{{ moldau_path }}"
-  changed_when: true
-
-- name: Wait until the cluster has recovered
-  ansible.builtin.import_tasks: health.yml
+- name: Restart the host, and check it
+  ansible.builtin.include_tasks: checked.yml
+  vars:
+    moldau_change: daemons.yml
