@@ -43,8 +43,8 @@ class Manual:
 
 def set_up(world, manual):
     hosts = [world.add(f"10.0.0.{number}") for number in (1, 2, 3)]
-    for heading in ("1. Install Moldau on the hosts", "2. Describe the cluster", "3. Install each host's archive",
-                    "4. Check the cluster", "5. Connect an application", "5. Connect an application"):
+    for heading in ("1. Install Moldau on the hosts", "2. Describe the cluster", "3. Set the hosts up",
+                    "4. Connect an application", "4. Connect an application"):
         manual.run(heading)
     return hosts
 
@@ -106,8 +106,6 @@ def replace_host(world, manual, hosts):
     hosts[2] = world.add("10.0.0.5")
     manual.run("2. Install Moldau on an empty machine")
     manual.run("3. Give it the lost host's place")
-    assert "restart" not in manual.run("4. Tell the other hosts")
-    manual.repeat_until_shown("5. Check the cluster", status=0)
     assert [host.daemons() for host in hosts[:2]] == daemons
     assert "10.0.0.5:9094" in moldau("quorum", "status").stdout
 
@@ -152,9 +150,9 @@ def recover_from_disaster(world, manual, hosts, application):
     for number, host in enumerate(hosts, 1):
         host.power_off()
         hosts[number - 1] = world.add(host.address)
-    for number, host in enumerate(hosts, 1):
+    for host in hosts:
         host.unpack_bundle()
-        host.install(f"shop/host-{number}.tar")
+    moldau("hosts", "apply", "shop")
     assert "ledger" in manual.run("A cluster on separate hosts")
     application.check_records()
 
@@ -188,8 +186,6 @@ def test_a_cluster_goes_through_its_life_as_the_manual_says():
     assert brokers_with_replicas("ledger") == {1, 2, 3, 4}
     upgrade_by_role([*hosts, fourth])
     application.wait_for_progress()
-    removal, = manual.blocks["Removing a host"]
-    removal.script = removal.script.replace("root@10.0.0.$i", "root@10.0.0.${i/3/5}")  # host 3 was replaced above
     manual.run("Removing a host")
     wait_healthy()
     old_key = Path("shop/backup.key").read_text()
