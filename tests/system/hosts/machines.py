@@ -132,6 +132,10 @@ class Machine:
         with open(archive, "rb") as file:
             return self.run(" ".join(["/opt/moldau/bin/moldau hosts install -", *options]), check=check, stdin=file)
 
+    def edit(self, setting):
+        """As an administrator who is logged in there."""
+        self.run(f"echo {setting} >>/etc/moldau/broker.conf && /etc/init.d/moldau-broker reload")
+
     def daemons(self):
         """The process ids of those that serve."""
         return self.run("cat /run/moldau/moldau-broker.pid /run/moldau/moldau-quorum.pid", check=False).stdout.split()

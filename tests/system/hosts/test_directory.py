@@ -262,6 +262,23 @@ def test_an_archive_has_only_the_credentials_that_the_brokers_use(text):
     assert archived(1, "s3.credentials") == "aws_access_key_id=a\naws_secret_access_key=b/+\n"
 
 
+def test_the_directory_loses_the_other_profiles_that_0_6_0_has_copied():
+    hosts("init", "shop", *HOSTS)
+    Path("shop/before-pull-1/host-2").mkdir(parents=True)
+    for directory in "shop", "shop/host-1", "shop/before-pull-1/host-2":
+        Path(directory, "s3.credentials").write_text("[other]\naws_access_key_id=X\naws_secret_access_key=not-ours\n"
+                                                     "[default]\naws_access_key_id=a\naws_secret_access_key=b\n")
+    hosts("update", "shop")
+    assert not [path for path, contents in files().items() if b"not-ours" in contents]
+
+
+@pytest.mark.parametrize("option", ["--overwrite=a;b", "--unset=a=b", "--set=a b=${x}", "--host=9"])
+def test_apply_refuses_a_wrong_name_before_it_asks_any_host(option):
+    hosts("init", "shop", *HOSTS)
+    hosts("apply", "shop", option, "--ssh", "touch asked # %h", status=2)
+    assert not Path("asked").exists()
+
+
 @pytest.mark.parametrize(("old", "new", "message"), [
     ('"format": 2', '"format": 3', "newer release"), ('"format": 1', '"format": 2', "newer release"),
     ('"node": 2', '"node": 1', "damaged"),

@@ -15,6 +15,9 @@ from hosts.machines import PATIENT, Application, World, can_log_in, can_write_to
 from isolated import isolated_with_users
 
 RETENTION_MS = 10 ** 12
+# A broker takes each of these. The application's small batches still pass the first.
+WRONG_SETTINGS = "message.max.bytes=1050", "listener.name.clients.sasl.enabled.mechanisms=SCRAM-SHA-256"
+EDITS = "log.retention.bytes=99999999999", "log.cleaner.delete.retention.ms=999999999", "backup.retention.ms=999999999"
 # Ends the command that calls it, before or after the call of that number.
 FAILING_SSH = """#!/bin/sh
 left=$(($(cat calls-left) - 1))
@@ -31,7 +34,7 @@ class Run:
         self.application = Application()
         self.retention = dict.fromkeys(self.hosts, 0)   # it is only ever raised
         self.changes, self.next_address = 0, 10
-        self.retired_keys, self.retired_logins = [], []
+        self.retired_keys, self.retired_logins, self.edits = [], [], []
         for directory in "ann", "bob":
             shutil.copytree("shop", directory)
         Path("failing-ssh").write_text(FAILING_SSH)
@@ -72,17 +75,58 @@ class Run:
             assert self.install(directory, numbers)
 
     def update(self, directory):
-        self.changes += 1
-        self.change(directory, "update", directory, "--set", f"log.retention.ms={RETENTION_MS + self.changes}")
+        self.change(directory, "update", directory, "--set", self.raise_retention())
 
     def kill_installation(self, directory):
-        self.changes += 1
         self.pull(directory)
-        moldau("hosts", "update", directory, "--set", f"log.retention.ms={RETENTION_MS + self.changes}")
+        moldau("hosts", "update", directory, "--set", self.raise_retention())
         number = self.random.choice(list(self.hosts))
         with open(f"{directory}/host-{number}.tar", "rb") as archive:
             self.hosts[number].run(f"timeout -s KILL {self.random.uniform(0.05, 0.8):.2f} moldau hosts install -",
                                    check=False, stdin=archive)
+
+    def raise_retention(self):
+        self.changes += 1
+        return f"log.retention.ms={RETENTION_MS + self.changes}"
+
+    def try_apply(self, directory, *options):
+        """Does what the command says if the directory is outdated."""
+        result = moldau("hosts", "apply", directory, *options, check=False)
+        if re.search("lacks changes|present password", result.stderr):
+            self.pull(directory)
+            result = moldau("hosts", "apply", directory, *options, check=False)
+        return result
+
+    def apply(self, directory):
+        setting = self.raise_retention()
+        if self.random.random() < 0.5:
+            self.pull(directory)
+            self.interrupt(5 * len(self.hosts), "apply", directory, "--set", setting)
+        result = self.try_apply(directory, "--set", setting)
+        assert result.returncode == 0, result
+        assert all(setting in host.file("/etc/moldau/broker.conf").read_text() for host in self.hosts.values())
+
+    def apply_wrong_value(self, directory):
+        setting = self.random.choice(WRONG_SETTINGS)
+        result = self.try_apply(directory, "--set", setting, "--timeout", "15")
+        assert result.returncode == 1 and re.search("lock the clients out|fails the check", result.stderr), result
+        assert not any(setting in host.file("/etc/moldau/broker.conf").read_text() for host in self.hosts.values())
+
+    def edit_on_hosts(self, _directory):
+        """Each setting is edited once, so that nobody has a conflict to decide."""
+        if len(self.edits) < len(EDITS):
+            self.edits.append(EDITS[len(self.edits)])
+            for host in self.hosts.values():
+                host.edit(self.edits[-1])
+
+    def interrupt(self, calls_max, *arguments):
+        Path("calls-left").write_text(str(self.random.randint(1, calls_max)))
+        Path("runs-last-call").unlink(missing_ok=True)
+        if self.random.random() < 0.5:
+            Path("runs-last-call").touch()
+        result = subprocess.run(["moldau", "hosts", *arguments, "--ssh", "./failing-ssh root@%h"],
+                                start_new_session=True, timeout=400, check=False)
+        assert result.returncode == -signal.SIGKILL
 
     def renew(self, directory):
         self.change(directory, "renew", directory)
@@ -97,11 +141,9 @@ class Run:
         if len(self.hosts) > 3:
             return
         machine = self.new_machine()
-        moldau("hosts", "add", directory, machine.address)
-        if machine.install(f"{directory}/host-4.tar", "--timeout", "20", check=False).returncode != 0:
+        if "lacks changes" in moldau("hosts", "add", directory, machine.address, "--apply", check=False).stderr:
             self.pull(directory)
-            moldau("hosts", "add", directory, machine.address)
-            machine.install(f"{directory}/host-4.tar")
+        moldau("hosts", "add", directory, machine.address, "--apply")
         self.hosts[4], self.retention[4] = machine, 0
 
     def replace(self, directory):
@@ -117,13 +159,7 @@ class Run:
         keys = [host.file("/etc/moldau/host.pem").read_text() for host in self.hosts.values()]
         login = Path("safe/admin.properties").read_text()
         self.pull(directory)
-        Path("calls-left").write_text(str(self.random.randint(1, 7 * len(self.hosts))))
-        Path("runs-last-call").unlink(missing_ok=True)
-        if self.random.random() < 0.5:
-            Path("runs-last-call").touch()
-        first = subprocess.run(["moldau", "hosts", "rotate", directory, "--ssh", "./failing-ssh root@%h"],
-                               start_new_session=True, timeout=400, check=False)
-        assert first.returncode == -signal.SIGKILL
+        self.interrupt(22 * len(self.hosts), "rotate", directory)
         self.save_secrets(directory)
         if self.random.random() < 0.5:
             self.renew("bob" if directory == "ann" else "ann")
@@ -150,6 +186,7 @@ class Run:
             retention = int(found[1]) if found else 0
             assert retention >= self.retention[number], f"the retention of host {number} went back"
             self.retention[number] = retention
+            assert all(edit in host.file("/etc/moldau/broker.conf").read_text() for edit in self.edits), number
         self.application.wait_for_progress()
 
     def finish(self):
@@ -170,8 +207,8 @@ class Run:
 def test_no_setting_goes_back_no_retired_secret_works_and_no_record_is_lost():
     run = Run(int(os.getenv("HOSTS_SEED", "1")))
     run.save_secrets("shop")
-    steps = [run.add, run.replace, run.rotate, run.lose]
-    steps += run.random.choices([run.update, run.update, run.renew, run.kill_installation],
+    steps = [run.add, run.replace, run.rotate, run.lose, run.apply, run.apply_wrong_value, run.edit_on_hosts]
+    steps += run.random.choices([run.update, run.apply, run.renew, run.kill_installation, run.edit_on_hosts],
                                 k=int(os.getenv("HOSTS_STEPS", "12")))
     run.random.shuffle(steps)
     for step in steps:

@@ -1,0 +1,87 @@
+"""Directories and hosts that the programs of 0.6.0 and 0.7.0 have made."""
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from cluster import BUILD
+from hosts.machines import PATIENT, TOP, Application, World, install_all, moldau, wait_healthy
+from isolated import isolated_with_users, sh
+
+RELEASES = {"0.6.0": "53427912", "0.7.0": "e36c8fc1"}
+
+
+@pytest.fixture(scope="module", autouse=True)
+def built_releases():
+    for commit in RELEASES.values():
+        status = subprocess.call([TOP / "tests/upgrade/build-release", commit, f"{BUILD}/releases/{commit}"])
+        if status == 77:
+            pytest.skip(f"no git history with commit {commit}")
+        assert status == 0
+
+
+def put_programs(host, release):
+    for name in "moldau", "moldau-broker", "moldau-quorum":
+        sh(f"install -s {BUILD}/releases/{RELEASES[release]}/build/{name} {host.file('/opt/moldau/bin')}")
+
+
+def set_up(world, release):
+    hosts = [world.add(f"10.0.0.{number}") for number in (1, 2, 3)]
+    subprocess.run([f"{BUILD}/releases/{RELEASES[release]}/build/moldau", "hosts", "init", "shop",
+                    *(host.address for host in hosts), *PATIENT], check=True)
+    moldau("profile", "use", "shop")
+    for host in hosts:
+        host.unpack_bundle()
+        put_programs(host, release)
+    install_all(hosts)
+    wait_healthy()
+    return hosts
+
+
+def upgrade(hosts):
+    for host in hosts:
+        host.unpack_bundle()
+    assert moldau("hosts", "apply", "shop").stdout.count("Restarting moldau-broker") == 3
+
+
+@isolated_with_users
+def test_a_host_goes_back_to_0_6_0_after_an_upgrade_and_a_rotation():
+    world = World()
+    hosts = set_up(world, "0.6.0")
+    application = Application()
+    moldau("hosts", "renew", "shop")
+    install_all(hosts)
+    upgrade(hosts)
+    moldau("hosts", "rotate", "shop")
+    put_programs(hosts[0], "0.6.0")
+    hosts[0].run("moldau hosts restart")
+    assert "earlier release" in moldau("upgrade", "status").stdout
+
+    hosts[0].unpack_bundle()
+    moldau("hosts", "apply", "shop")
+    moldau("upgrade", "finalize")
+    moldau("hosts", "apply", "shop")
+    assert all("storedkey=" in host.file("/etc/moldau/broker.conf").read_text() for host in hosts)
+    application.stop()
+    application.check_records()
+    world.check_logs()
+
+
+@isolated_with_users
+def test_hosts_of_0_7_0_take_a_change_go_back_from_a_wrong_one_and_are_upgraded():
+    world = World()
+    hosts = set_up(world, "0.7.0")
+    application, edit = Application(), "log.retention.ms=999999999999"
+    hosts[0].edit(edit)
+    moldau("hosts", "renew", "shop", "--apply")
+    assert edit in Path("shop/host-1/broker.conf").read_text()
+    before = [host.file("/etc/moldau/broker.conf").read_text() for host in hosts]
+    for setting, message in (("message.max.bytes=1000", "goes back"),
+                             ("listener.name.clients.sasl.enabled.mechanisms=SCRAM-SHA-256", "lock the clients out")):
+        result = moldau("hosts", "apply", "shop", "--set", setting, "--timeout", "15", check=False)
+        assert result.returncode == 1 and message in result.stderr, result
+    assert [host.file("/etc/moldau/broker.conf").read_text() for host in hosts] == before
+    upgrade(hosts)
+    application.stop()
+    application.check_records()
+    world.check_logs()
