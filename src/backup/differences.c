@@ -31,7 +31,7 @@ void restore_add_obstacle(struct backup_restore *r, const char *kind, const char
 	vector_append(r->obstacles, r->obstacles_n, obstacle);
 }
 
-bool restore_refuse_obstacles(struct backup_restore *r)
+bool restore_require_no_obstacles(struct backup_restore *r)
 {
 	return r->obstacles_n == 0 || backup_fail(&r->source, RESTORE_FORCE_HINT, "%s", r->obstacles[0].text);
 }

@@ -41,7 +41,7 @@ static void init_job(struct job *job, const struct backup_host *host, const stru
 			    .until_ms = op->until_ms > 0 ? op->until_ms : -1 },
 		.key = host->key,
 		.topic = copy_option(op->topic, job->topic, sizeof job->topic),
-		.new_name = copy_option(op->is_beside ? op->kept_name : op->name, job->name, sizeof job->name),
+		.new_name = copy_option(op->takes_back ? op->kept_name : op->name, job->name, sizeof job->name),
 		.time_option = copy_option(op->time_option, job->time_option, sizeof job->time_option),
 		.is_clone = op->is_clone,
 		.is_forced = op->is_forced,
@@ -49,7 +49,7 @@ static void init_job(struct job *job, const struct backup_host *host, const stru
 		.accepts_shorter_retention = op->accepts_shorter_retention,
 		.original_id = op->original_id,
 		.operation_id = op->id,
-		.takes_back = op->is_beside,
+		.takes_back = op->takes_back,
 		.pinned = { (uint64_t)op->point_sequence, (uint64_t)op->point_random },
 	};
 }
@@ -161,7 +161,7 @@ static void note_result(struct backup_attempt *a, const struct backup_restore *r
 	arena_release(&arena);
 }
 
-/* Adds it to the report if the kept topic lacks records. */
+/* Adds a difference to the report if the kept topic lacks records. */
 static void note_kept_result(struct backup_attempt *a, const struct backup_restore *kept)
 {
 	struct restore_report report;
@@ -221,7 +221,7 @@ static bool plan_topic(struct backup_attempt *a, struct backup_restore *r)
 	return restore_plan_and_check(r);
 }
 
-/* It is saved with the next stage. A later attempt would otherwise find a newer point. */
+/* The point is saved with the next stage. A later attempt would otherwise find a newer point. */
 static void note_point(struct backup_attempt *a, const struct backup_restore *r)
 {
 	a->op.point_sequence = (int64_t)r->chosen.version;
@@ -229,7 +229,7 @@ static void note_point(struct backup_attempt *a, const struct backup_restore *r)
 	a->op.source_topic_id = restore_selected_topic(r)->stored.id;
 }
 
-/* Up to the comparison with the plan. */
+/* Creates and fills the topic, and compares it with the plan. */
 static bool download_topic(struct backup_attempt *a, struct backup_restore *r)
 {
 	if (!restore_create_topic(r, restore_selected_topic(r)))
@@ -241,9 +241,10 @@ static bool download_topic(struct backup_attempt *a, struct backup_restore *r)
 
 /* ---- a take-back ---- */
 
-static bool find_obstacles(struct backup_restore *r, const struct present_topic *present)
+/* Adds them to r->obstacles. False: the cluster could not be asked. */
+static bool collect_obstacles(struct backup_restore *r, const struct present_topic *present)
 {
-	return restore_check_room(r, present) && restore_check_users(r, present);
+	return restore_measure_room(r, present) && restore_collect_users(r, present);
 }
 
 static bool pass_gate(struct backup_restore *r)
@@ -252,13 +253,15 @@ static bool pass_gate(struct backup_restore *r)
 
 	if (r->is_forced)
 		return true;
-	return restore_find_present(r, &present) && find_obstacles(r, &present) && restore_refuse_obstacles(r);
+	if (!restore_find_present(r, &present) || !collect_obstacles(r, &present))
+		return false;
+	return restore_require_no_obstacles(r);
 }
 
 static bool close_present_topic(struct backup_attempt *a, struct backup_restore *r, const struct present_topic *present)
 {
 	/* Each closing holds up transactions, so it is not begun in vain. */
-	if (!r->is_forced && (!restore_check_users(r, present) || !restore_refuse_obstacles(r)))
+	if (!r->is_forced && (!restore_collect_users(r, present) || !restore_require_no_obstacles(r)))
 		return false;
 	if (!restore_topic_acls(r, restore_selected_topic(r)) || !restore_compare_present(r, present))
 		return false;
@@ -268,7 +271,7 @@ static bool close_present_topic(struct backup_attempt *a, struct backup_restore 
 	return save(a, &r->source) && restore_await_closing(r);
 }
 
-/* One whose deletion was under way when the operation began. No later attempt would find it. */
+/* The point may have been expiring already when the operation began. No later attempt would find it then. */
 static bool has_point_expired(const struct backup_restore *r)
 {
 	const struct backup_listing *points = &r->source.snapshots;
@@ -311,7 +314,7 @@ static bool take_topic_back(struct backup_attempt *a, struct backup_restore *r)
 
 /* ---- a topic whose name is free ---- */
 
-/* Of a take-back of release 0.6.0. */
+/* Whether the operation is a take-back of release 0.6.0, which restores the topic that it has deleted as a copy. */
 static bool keeps_former_topic(const struct restore_operation *op)
 {
 	return !uuid_is_zero(&op->former_id) && !op->is_undo;
@@ -397,7 +400,7 @@ void backup_attempt_operation(struct backup_attempt *a)
 	init_job(&job, a->host, &a->op);
 	if (!r->topic)
 		ok = restore_whole_cluster(a, r);
-	else if (a->op.is_beside)
+	else if (a->op.takes_back)
 		ok = take_topic_back(a, r);
 	else if (a->op.stage < STAGE_KEEPING)
 		ok = restore_asked_topic(a, r);
@@ -449,7 +452,7 @@ static bool preview(struct backup_restore *r, const struct backup_host *host)
 		return true;
 	if (!restore_find_present(r, &present) || !restore_preview_acls(r, restore_selected_topic(r)))
 		return false;
-	return restore_compare_present(r, &present) && find_obstacles(r, &present);
+	return restore_compare_present(r, &present) && collect_obstacles(r, &present);
 }
 
 void backup_respond_with_plan(const struct backup_host *host, const struct plan_restore_request *request,
@@ -468,7 +471,7 @@ void backup_respond_with_plan(const struct backup_host *host, const struct plan_
 					      .at_ms = request->at_ms,
 					      .until_ms = request->topic.len > 0 ? request->until_ms : 0,
 					      .is_clone = request->is_clone,
-					      .is_beside = takes_back,
+					      .takes_back = takes_back,
 					      .kept_name = request->kept_name });
 	job.restore.means_deleted = request->means_deleted;
 	job.restore.skips_offsets = !request->reads_offsets;

@@ -111,7 +111,7 @@ static bool check_broker(struct backup_restore *r, const struct describe_log_dir
 	return true;
 }
 
-bool restore_check_room(struct backup_restore *r, const struct present_topic *present)
+bool restore_measure_room(struct backup_restore *r, const struct present_topic *present)
 {
 	int32_t *partitions = allocate(&r->source, (size_t)present->partitions, sizeof *partitions);
 	struct describe_log_dirs_request_describable_log_dir_topic topic = { str_of(r->topic), partitions,

@@ -13,7 +13,7 @@ static inline bool is_restored(const struct source_topic *t)
 	return t->is_selected && !meta_topic_internal(t->stored.name);
 }
 
-/* Of a single topic. */
+/* The name under which a single topic is created. */
 static inline struct str restore_new_name(const struct backup_restore *r)
 {
 	return str_of(r->new_name ? r->new_name : r->topic);
@@ -23,7 +23,7 @@ static inline struct str restore_new_name(const struct backup_restore *r)
 
 /* Of several with that name, the one that existed at until_ms, or else the last. NULL: there is none. */
 struct source_topic *restore_find_topic(const struct backup_source *s, struct str name);
-/* Of a plan for a single topic. */
+/* The topic that a plan for a single topic has selected. */
 struct source_topic *restore_selected_topic(const struct backup_restore *r);
 /* Keeps the offsets of the restored partitions, none of them past the end. Returns the number of their groups. */
 uint32_t restore_fit_offsets(struct backup_restore *r);
@@ -33,7 +33,7 @@ bool restore_plan_and_check(struct backup_restore *r);
 /* ---- restore.c ---- */
 
 void restore_note_target(struct backup_restore *r, const struct describe_backup_response *state);
-/* Of every deleted topic of that name. It gives up after two minutes. */
+/* Waits for the last point of every deleted topic of that name, for up to two minutes. */
 bool restore_await_last_point(struct backup_source *s, const char *topic);
 bool restore_create_topic(struct backup_restore *r, const struct source_topic *t);
 /* Gives the single topic its ACLs and offsets, and then waits as restore_await_topic() does. */
@@ -44,7 +44,7 @@ bool restore_fill_topic(struct backup_restore *r);
 bool restore_commit_offsets(struct backup_restore *r);
 /* Fails unless the cluster is restoring the single topic to the ends of this plan. A broker of 0.5.0 gives no id. */
 bool restore_check_topic(struct backup_restore *r, struct uuid *ret_id);
-/* Until its leaders have those ends. It then compares the groups' offsets with the plan. */
+/* Waits until the topic's leaders have the plan's ends, and then compares the groups' offsets with the plan. */
 bool restore_await_topic(struct backup_restore *r);
 bool restore_release_topic(struct backup_source *s, struct str name);
 /* For the whole cluster: releases each topic when it is whole, and fails if one has gone instead. */
@@ -69,7 +69,7 @@ bool restore_compare_group(struct backup_source *s, const struct backup_offset *
 
 /* For a single topic that exists in the cluster, and is not released yet. */
 bool restore_topic_acls(struct backup_restore *r, const struct source_topic *topic);
-/* Only adds the differences that this would. */
+/* Adds the differences that restore_topic_acls() would, and changes no ACL. */
 bool restore_preview_acls(struct backup_restore *r, const struct source_topic *topic);
 
 /* ---- present.c: for a take-back ---- */
@@ -87,12 +87,12 @@ bool restore_find_present(struct backup_restore *r, struct present_topic *ret);
 /* Adds the differences between the present topic and the one that takes its place. */
 bool restore_compare_present(struct backup_restore *r, const struct present_topic *present);
 /* Adds an obstacle for the first broker that lacks room for the restored topic. */
-bool restore_check_room(struct backup_restore *r, const struct present_topic *present);
+bool restore_measure_room(struct backup_restore *r, const struct present_topic *present);
 
 /* ---- users.c: for a take-back ---- */
 
 /* Adds obstacles for the members of groups, and for open transactions. */
-bool restore_check_users(struct backup_restore *r, const struct present_topic *present);
+bool restore_collect_users(struct backup_restore *r, const struct present_topic *present);
 /* BACKUP-17, once the topic is closing: waits until nobody is left who would mix the two topics up. */
 bool restore_await_closing(struct backup_restore *r);
 
@@ -119,7 +119,7 @@ void restore_add_difference(struct backup_restore *r, const char *kind, const ch
 void restore_add_obstacle(struct backup_restore *r, const char *kind, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
 /* Fails with the first obstacle, if there is one. */
-bool restore_refuse_obstacles(struct backup_restore *r);
+bool restore_require_no_obstacles(struct backup_restore *r);
 /* Replaces the list by what follows from the plan and the target. */
 void restore_list_differences(struct backup_restore *r);
 

@@ -184,7 +184,7 @@ static void note_transactions(struct backup_restore *r, const struct survey *sur
 				     "and wait until `moldau transactions list` shows none as Ongoing.");
 }
 
-bool restore_check_users(struct backup_restore *r, const struct present_topic *present)
+bool restore_collect_users(struct backup_restore *r, const struct present_topic *present)
 {
 	struct survey survey = { .users = NULL };
 	bool ok = survey_all(r, present, false, &survey);
@@ -268,7 +268,7 @@ static bool await_transactions(struct backup_restore *r, const struct present_to
 
 		if (is_late && !r->is_forced) {
 			note_transactions(r, survey);
-			return restore_refuse_obstacles(r);
+			return restore_require_no_obstacles(r);
 		}
 		if (is_late)
 			abort_transactions(s, survey);
@@ -286,7 +286,7 @@ static bool dismiss_users(struct backup_restore *r, const struct present_topic *
 		return false;
 	if (!r->is_forced)
 		note_members(r, survey);
-	if (!restore_refuse_obstacles(r))
+	if (!restore_require_no_obstacles(r))
 		return false;
 	if (!mutant(TAKE_BACK_SPARES_MEMBERS) && !fence_members(&r->source, survey))
 		return false;

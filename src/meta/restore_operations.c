@@ -94,7 +94,7 @@ int64_t meta_operation_exchanged_ms(const struct meta *m, const struct meta_topi
 	const struct meta_operation *node;
 
 	for (uint32_t i = 0; t->directory && (node = meta_operation_at(m, i)) != NULL; i++)
-		if (node->op.is_beside && node->op.stage == STAGE_DONE && uuid_eq(&node->op.former_id, &t->id))
+		if (node->op.takes_back && node->op.stage == STAGE_DONE && uuid_eq(&node->op.former_id, &t->id))
 			return node->op.ended_ms;
 	return 0;
 }

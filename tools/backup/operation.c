@@ -207,8 +207,8 @@ static int fetch_preview(struct command *cmd, bool reads_offsets)
 		.is_clone = q->is_clone,
 		.means_deleted = !uuid_is_zero(&cmd->op.original_id),
 		.reads_offsets = reads_offsets,
-		.taken_back = cmd->op.is_beside ? q->name : STR_NULL,
-		.kept_name = cmd->op.is_beside ? cmd->op.kept_name : STR(""),
+		.taken_back = cmd->op.takes_back ? q->name : STR_NULL,
+		.kept_name = cmd->op.takes_back ? cmd->op.kept_name : STR(""),
 	};
 	struct plan_restore_response response;
 	int status = backup_call_reader(cmd->k, KAFKA_PLAN_RESTORE, &request, &response, "cannot read the backup");

@@ -619,7 +619,7 @@ static void restore_topic(struct control *x, const struct restore_backup_request
 	x->new_mirrors = &lock;
 	x->new_topic_id = adopts || undeletes ? &topic.id : NULL;
 	x->new_leader_epoch = meta_lift_epoch(max(q->leader_epoch, 0), x->now_ms) + EPOCH_MARGIN;
-	if (node && node->op.is_beside)
+	if (node && node->op.takes_back)
 		control_create_beside(x, node->op.name, plan, &created);
 	else
 		control_create_topics(x, &(struct create_topics_request){ .topics = &plan, .topics_n = 1 }, &created);

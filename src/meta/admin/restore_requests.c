@@ -114,7 +114,7 @@ static bool has_removed_topic(struct control *x, const struct restore_operation 
 {
 	const struct meta_topic *t = meta_topic(x->m, op->name);
 
-	if (op->is_beside)
+	if (op->takes_back)
 		return false;
 	/* BACKUP-13: it may be on its way back, with its id. */
 	return !uuid_is_zero(&op->former_id) && (!has_id(t, &op->former_id) || topic_is_restoring(t->mirror));
@@ -131,7 +131,7 @@ static int16_t delete_topic(struct control *x, struct str name, struct str *ret_
 
 static int16_t discard_unfinished_topic(struct control *x, const struct restore_operation *op, struct str *ret_message)
 {
-	struct str name = op->is_beside || op->stage >= STAGE_KEEPING ? op->kept_name : op->name;
+	struct str name = op->takes_back || op->stage >= STAGE_KEEPING ? op->kept_name : op->name;
 
 	if (!is_unfinished(x, meta_topic(x->m, name), op))
 		return KAFKA_NONE;
@@ -210,7 +210,7 @@ static int16_t plan_take_back(struct control *x, const struct start_restore_requ
 	if (obstacle.len >= 0)
 		return refuse(ret_message, KAFKA_POLICY_VIOLATION, obstacle);
 	op->former_id = present->id;
-	op->is_beside = true;
+	op->takes_back = true;
 	return choose_kept_name(x, q->kept_name, op, ret_message);
 }
 
@@ -294,7 +294,7 @@ static bool is_late_repetition(struct control *x, const struct restore_operation
 	/* The same point may be wanted again, after more bad records. Only the command looks whether there are any. */
 	if (op->at_ms == q->at_ms && op->until_ms == q->until_ms && !q->reviews_repetition)
 		return false;
-	return op->is_beside && has_id(meta_topic(x->m, op->name), &op->new_id) && is_same_request(op, q);
+	return op->takes_back && has_id(meta_topic(x->m, op->name), &op->new_id) && is_same_request(op, q);
 }
 
 /* True: it has changed, so the operation starts over from its stage, and at once. */
@@ -503,7 +503,7 @@ static void end_operation(struct control *x, struct restore_operation op, enum r
 static int16_t fail_take_back(struct control *x, struct restore_operation op, struct str error, struct str hint,
 			      struct str *ret_message)
 {
-	if (!op.is_beside)
+	if (!op.takes_back)
 		return refuse(ret_message, KAFKA_POLICY_VIOLATION, STR("The restore is no take-back."));
 	int16_t code = discard_unfinished_topic(x, &op, ret_message);
 
@@ -520,7 +520,7 @@ static int16_t exchange_topics(struct control *x, const struct restore_operation
 {
 	const struct meta_topic *present = meta_topic(x->m, op->name), *restored = meta_topic(x->m, op->kept_name);
 
-	if (!op->is_beside || !is_unfinished(x, restored, op))
+	if (!op->takes_back || !is_unfinished(x, restored, op))
 		return refuse(ret_message, KAFKA_POLICY_VIOLATION, STR("The restore has no topic to exchange."));
 	if (!has_id(present, &op->former_id))
 		return fail_take_back(x, *op, STR("the topic was deleted while it was being taken back"),
