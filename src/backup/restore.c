@@ -101,6 +101,7 @@ bool restore_create_topic(struct backup_restore *r, const struct source_topic *t
 		.time_option = restore_time_option(r),
 		.operation_id = r->operation_id,
 		.takes_back = r->takes_back,
+		.has_positions = r->offsets.n == 0,
 	};
 
 	for (int32_t p = 0; p < n; p++) {
@@ -217,6 +218,8 @@ static bool restore_cluster(struct backup_restore *r)
 		return false;
 	if (!restore_access(r))
 		return false;
+	if (!restore_release_positions(r))
+		return false;
 	if (!restore_release_topics(r))
 		return false;
 	return finish(r);
@@ -252,6 +255,8 @@ bool restore_fill_topic(struct backup_restore *r)
 	if (!r->takes_back && !restore_topic_acls(r, restore_selected_topic(r)))
 		return false;
 	if (r->offsets.n > 0 && !restore_commit_offsets(r))
+		return false;
+	if (!restore_release_positions(r))
 		return false;
 	return restore_await_topic(r);
 }

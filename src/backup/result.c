@@ -127,6 +127,23 @@ static bool compare_offsets(struct backup_restore *r)
 	return true;
 }
 
+bool restore_release_positions(struct backup_restore *r)
+{
+	struct backup_source *s = &r->source;
+
+	if (r->topic && !compare_offsets(r))
+		return false;
+	for (const struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
+		const struct restore_backup_request step = { .step = RESTORE_POSITIONS,
+							     .name = r->topic ? restore_new_name(r) : t->stored.name };
+
+		/* A broker of an earlier release refuses the step. Consumers then wait until the topic is released. */
+		if (t->is_awaited && !restore_send_step(s, &step))
+			return s->failure == FAILURE_LASTING;
+	}
+	return true;
+}
+
 /* ---- downloads ---- */
 
 /* True: it has an error, which is now the source's. */

@@ -42,6 +42,8 @@ bool restore_fill_topic(struct backup_restore *r);
 /* ---- result.c ---- */
 
 bool restore_commit_offsets(struct backup_restore *r);
+/* BACKUP-19: lets consumers fetch the offsets that were committed, although the downloads go on. */
+bool restore_release_positions(struct backup_restore *r);
 /* Fails unless the cluster is restoring the single topic to the ends of this plan. A broker of 0.5.0 gives no id. */
 bool restore_check_topic(struct backup_restore *r, struct uuid *ret_id);
 /* Waits until the topic's leaders have the plan's ends, and then compares the groups' offsets with the plan. */

@@ -40,6 +40,7 @@ enum restore_step {			/* sent */
 	RESTORE_REMOVE,			/* for an operation of 0.6.0: it fails unless the topic has been deleted */
 	RESTORE_EXCHANGE,		/* the restored topic and the present one get each other's names */
 	RESTORE_ABANDON,		/* a take-back fails, since its point has expired */
+	RESTORE_POSITIONS,		/* the offsets of all groups are set in a topic that is still downloading */
 };
 
 enum backup_phase {			/* of a broker in a round; stored. The next follows when all are in this */

@@ -53,7 +53,7 @@ static bool reaches_other_tenant(struct control *x, const struct uuid *backup_id
 
 	if (!meta_conf(x->m, "brokers", STR(META_CONFIGURATION)))
 		return false;
-	if (q->step == RESTORE_EXCHANGE || q->step == RESTORE_ABANDON)
+	if (q->step == RESTORE_EXCHANGE || q->step == RESTORE_ABANDON || q->step == RESTORE_POSITIONS)
 		return false;
 	if (q->step != RESTORE_TOPIC)
 		return q->step != RESTORE_RELEASE && q->step != RESTORE_REMOVE;

@@ -5,6 +5,7 @@
 #include "group/consumer.h"
 #include "group/mirrored_offset.h"
 #include "group/smap.h"
+#include "meta/backups.h"
 #include "wire/kafka_error.h"
 
 /* ---- OffsetCommit, OffsetDelete -------------------------------------------------------------- */
@@ -203,8 +204,8 @@ static int16_t check_stable(struct greq *q, struct gshard *sh, struct str group,
 		return requires_stable ? KAFKA_UNSTABLE_OFFSET_COMMIT : KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
 	if (!requires_stable)
 		return KAFKA_NONE;
-	/* A restore, or an open transaction (KIP-447), may yet replace the offset. */
-	if (topic_is_restoring(t.mirror) || shard_offset_pending(sh->s, group, topic, partition))
+	/* An open transaction may yet replace the offset (KIP-447). */
+	if (shard_offset_pending(sh->s, group, topic, partition))
 		return KAFKA_UNSTABLE_OFFSET_COMMIT;
 	return KAFKA_NONE;
 }
@@ -264,12 +265,35 @@ static void on_offset(void *ctx, struct str topic, const struct uuid *id, int32_
 	hide_if_unstable(x->q, x->sh, x->g, topic, &t->partitions[t->partitions_n++]);
 }
 
+/*
+ * BACKUP-19. A consumer that finds no offset before a restore has set it would skip or repeat records. But it starts
+ * none of its partitions while one offset is unstable, so to wait for the download too would stall its other topics.
+ */
+static bool awaits_restored_offsets(struct greq *q, const struct uuid *topic_id)
+{
+	struct backup_download download;
+	struct image_topic t;
+	struct arena arena;
+
+	if (!((const struct offset_fetch_request *)q->msg)->require_stable || !q->p->im)
+		return false;
+	if (!image_topic_by_id(q->p->im, topic_id, &t) || !topic_is_restoring(t.mirror))
+		return false;
+	arena_init(&arena, 4096, 8 * (size_t)META_BACKUP_VALUE_MAX);
+	int err = wire_decode(&wire_backup_download, 0, t.mirror.record.p, (size_t)t.mirror.record.len, &arena,
+			      &download);
+
+	arena_release(&arena);
+	return err != OK || !download.has_positions;
+}
+
 /* One topic that was asked for. */
 static bool fetch_topic(struct greq *q, struct gshard *sh, fetched_group *g, struct str name, struct uuid id,
 			const int32_t *parts, int32_t n, int16_t error, fetched_topic *to)
 {
 	int16_t e = api_resolve_topic(q, &name, &id, 0);
 	bool by_id = q->version >= 10;
+	bool awaits_restore = sh && awaits_restored_offsets(q, &id);
 
 	wire_init(&wire_offset_fetch_response_offset_fetch_response_topics, to);
 	to->name = name;
@@ -285,6 +309,8 @@ static bool fetch_topic(struct greq *q, struct gshard *sh, fetched_group *g, str
 			shard_offset(sh->s, g->group_id, name, &id, parts[i], &f);
 		fill(&to->partitions[i], parts[i], &f);
 		to->partitions[i].error_code = by_id && e == KAFKA_UNKNOWN_TOPIC_ID ? e : error;
+		if (awaits_restore && f.offset < 0)
+			to->partitions[i].error_code = KAFKA_UNSTABLE_OFFSET_COMMIT;
 		if (sh && !(by_id && e))
 			hide_if_unstable(q, sh, g, name, &to->partitions[i]);
 	}

@@ -475,13 +475,38 @@ static void adopt_objects(struct control *x, const struct restore_backup_request
 	}
 }
 
+static void put_download(struct control *x, const struct meta_topic *t, const struct backup_download *download)
+{
+	struct buf record, value;
+
+	buf_init(&record, META_BACKUP_VALUE_MAX);
+	must(wire_encode(&wire_backup_download, 0, download, &record) == OK);
+	meta_put_mirror_topic(&value, &t->id, t->parts_n, t->directory,
+			      (struct topic_mirror){ MIRROR_TOPIC_RESTORING, { record.p, (int32_t)record.len } });
+	buf_release(&record);
+	control_touch_topics(x);
+	control_op(x, META_SET, control_path(x, "/topics", str_of(t->name), -1), &value, t->version);
+}
+
+static void release_positions(struct control *x, struct str name)
+{
+	const struct meta_topic *t = meta_topic(x->m, name);
+	struct backup_download download;
+
+	if (!t || !topic_is_restoring(t->mirror))
+		return;
+	if (!decode(x, &wire_backup_download, t->mirror.record, &download) || download.has_positions)
+		return;
+	download.has_positions = true;
+	put_download(x, t, &download);
+}
+
 /* True: an earlier run has created it. One that a client has created has a lower leader epoch. */
 static bool resume_topic(struct control *x, struct str name, const struct backup_download *wanted)
 {
 	const struct backup_state *state = meta_backup_state(x->m);
 	const struct meta_topic *t = meta_topic(x->m, name);
 	struct backup_download download;
-	struct buf record, value;
 
 	if (!t || !topic_is_restoring(t->mirror))
 		return t && state->is_restoring && (uuid_eq(&t->id, &wanted->topic_id) ||
@@ -492,13 +517,7 @@ static bool resume_topic(struct control *x, struct str name, const struct backup
 	if (download.accepts_loss || !wanted->accepts_loss)
 		return true;
 	download.accepts_loss = true;
-	buf_init(&record, META_BACKUP_VALUE_MAX);
-	must(wire_encode(&wire_backup_download, 0, &download, &record) == OK);
-	meta_put_mirror_topic(&value, &t->id, t->parts_n, t->directory,
-			      (struct topic_mirror){ MIRROR_TOPIC_RESTORING, { record.p, (int32_t)record.len } });
-	buf_release(&record);
-	control_touch_topics(x);
-	control_op(x, META_SET, control_path(x, "/topics", name, -1), &value, t->version);
+	put_download(x, t, &download);
 	return true;
 }
 
@@ -708,6 +727,8 @@ void control_restore_backup(struct control *x, const struct restore_backup_reque
 		restore_topic(x, q, ret);
 	} else if (q->step == RESTORE_RELEASE) {
 		release_topic(x, q, ret);
+	} else if (q->step == RESTORE_POSITIONS) {
+		release_positions(x, q->name);
 	} else if (q->step != RESTORE_FINISH) {
 		refuse(ret, KAFKA_INVALID_REQUEST, STR("This broker does not know that step of a restore."));
 	} else if (!x->m->backups) {
