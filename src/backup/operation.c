@@ -488,12 +488,12 @@ void backup_respond_with_plan(const struct backup_host *host, const struct plan_
 }
 
 /* The first and the last one are always among them. */
-static void add_points(const struct backup_listing *listing, uint32_t first, int32_t most, struct arena *arena,
-		       struct list_restore_points_response *response)
+static void add_points(const struct backup_listing *listing, uint32_t first, uint32_t end, int32_t most,
+		       struct arena *arena, struct list_restore_points_response *response)
 {
 	response->points = arena_array(arena, (size_t)listing->n + 1, sizeof *response->points);
 	must(response->points != NULL);
-	for (uint32_t i = first; i < listing->n; i++) {
+	for (uint32_t i = first; i < end; i++) {
 		struct tier_name name = listing->v[i].name;
 
 		if (backup_name_is_point(name))
@@ -513,14 +513,21 @@ static void add_points(const struct backup_listing *listing, uint32_t first, int
 bool backup_list_points(struct backup_source *s, const struct list_restore_points_request *request, struct arena *arena,
 			struct list_restore_points_response *ret)
 {
-	uint32_t first = 0;
-
+	ret->backup_id = s->id;
+	if (!uuid_is_zero(&request->erased_id))
+		return backup_is_erased(s, &request->erased_id, &ret->is_erased);
 	if (!backup_list_snapshots(s))
 		return false;
-	if (request->topic.len > 0 && !backup_find_first_point(s, request->topic, &first))
+	uint32_t first = 0, end = s->snapshots.n;
+	bool ok = true;
+
+	if (!uuid_is_zero(&request->topic_id))
+		ok = backup_find_points_of(s, &request->topic_id, request->topic, &first, &end);
+	else if (request->topic.len > 0)
+		ok = backup_find_first_point(s, request->topic, &first);
+	if (!ok)
 		return false;
-	ret->backup_id = s->id;
-	add_points(&s->snapshots, first, request->max_points, arena, ret);
+	add_points(&s->snapshots, first, end, request->max_points, arena, ret);
 	return true;
 }
 

@@ -356,7 +356,22 @@ bool backup_load_snapshot(struct backup_source *s, struct tier_name name)
 	return ok;
 }
 
-static bool names_topic(struct bytes object, struct str name)
+struct point_search {
+	struct str name;
+	const struct uuid *id;		/* NULL: any topic of that name */
+	bool has_lost_name;		/* the topic with that id, by its deletion or by an exchange */
+};
+
+static bool is_sought(const struct backup_topic *topic, const struct point_search *search)
+{
+	if (!search->id)
+		return str_eq(topic->name, search->name);
+	if (!uuid_eq(&topic->id, search->id))
+		return false;
+	return !search->has_lost_name || topic->deleted_ms > 0 || !str_eq(topic->name, search->name);
+}
+
+static bool names_topic(struct bytes object, const struct point_search *search)
 {
 	struct backup_snapshot snapshot;
 	struct backup_topic topic;
@@ -368,7 +383,7 @@ static bool names_topic(struct bytes object, struct str name)
 	for (int32_t i = 0; is_readable && i < snapshot.topics_n && !is_named; i++)
 		is_named = wire_decode(&wire_backup_topic, 0, snapshot.topics[i].p, (size_t)snapshot.topics[i].len,
 				       &arena, &topic) == OK &&
-			   str_eq(topic.name, name);
+			   is_sought(&topic, search);
 	arena_release(&arena);
 	return is_named;
 }
@@ -377,7 +392,7 @@ static bool names_topic(struct bytes object, struct str name)
  * Points go on naming a deleted topic until it expires, so a binary search will do. One that cannot be read counts as
  * having the topic, so that no usable point is hidden.
  */
-bool backup_find_first_point(struct backup_source *s, struct str topic, uint32_t *ret_index)
+static bool search_points(struct backup_source *s, const struct point_search *search, uint32_t *ret_index)
 {
 	struct lane lane = { .topic = NULL };
 	uint32_t low = 0, high = s->snapshots.n;
@@ -396,7 +411,7 @@ bool backup_find_first_point(struct backup_source *s, struct str topic, uint32_t
 		backup_cursor_get_object(lane_arm(&lane), &s->snapshots.v[at]);
 		if (await_result(s, &lane.err) != OK && !backup_is_bad_object(lane.err))
 			ok = lane_fail(s, &lane);
-		else if (lane.err != OK || names_topic(bytes_of_buf(&lane.cursor.body), topic))
+		else if (lane.err != OK || names_topic(bytes_of_buf(&lane.cursor.body), search))
 			high = middle;
 		else
 			low = at + 1;
@@ -404,6 +419,35 @@ bool backup_find_first_point(struct backup_source *s, struct str topic, uint32_t
 	backup_cursor_release(&lane.cursor);
 	*ret_index = low;
 	return ok;
+}
+
+bool backup_find_first_point(struct backup_source *s, struct str topic, uint32_t *ret_index)
+{
+	return search_points(s, &(struct point_search){ .name = topic }, ret_index);
+}
+
+bool backup_find_points_of(struct backup_source *s, const struct uuid *topic_id, struct str name, uint32_t *ret_first,
+			   uint32_t *ret_end)
+{
+	if (!search_points(s, &(struct point_search){ name, topic_id, false }, ret_first))
+		return false;
+	return search_points(s, &(struct point_search){ name, topic_id, true }, ret_end);
+}
+
+bool backup_is_erased(struct backup_source *s, const struct uuid *topic_id, bool *ret)
+{
+	struct store_entry entry;
+	struct store_list tiered = { .entries = &entry, .cap = 1 }, backed_up = tiered;
+	char prefix[TIER_KEY_MAX];
+
+	tier_key_prefix(&s->id, topic_id, -1, prefix);
+	if (!list(s, prefix, &tiered))
+		return false;
+	backup_key_prefix(&s->id, topic_id, -1, prefix);
+	if (!list(s, prefix, &backed_up))
+		return false;
+	*ret = tiered.ret_n + backed_up.ret_n == 0 && !tiered.ret_more && !backed_up.ret_more;
+	return true;
 }
 
 bool backup_decrypt_users(struct backup_source *s, const char *key, struct backup_nodes *ret)

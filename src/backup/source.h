@@ -127,6 +127,11 @@ bool backup_is_in_future(struct backup_source *s, int64_t now_ms, bool *ret);
 bool backup_has_point_before(const struct backup_source *s, int64_t time_ms);
 /* In `snapshots`: the index of the first point that has a topic of this name; snapshots.n if none has. */
 bool backup_find_first_point(struct backup_source *s, struct str topic, uint32_t *ret_index);
+/* In `snapshots`: the range of the points in which this topic exists under this name, which was its first. */
+bool backup_find_points_of(struct backup_source *s, const struct uuid *topic_id, struct str name, uint32_t *ret_first,
+			   uint32_t *ret_end);
+/* Whether the store lists no object of the topic, neither tiered nor of the backup. False: it cannot be listed. */
+bool backup_is_erased(struct backup_source *s, const struct uuid *topic_id, bool *ret);
 /* name zero: by at_ms. It replaces the one before. */
 bool backup_load_snapshot(struct backup_source *s, struct tier_name name);
 /* Of the selected topics. Missing objects count as faults; a newer format and a failing store are errors. */

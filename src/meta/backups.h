@@ -43,6 +43,12 @@ enum restore_step {			/* sent */
 	RESTORE_POSITIONS,		/* the offsets of all groups are set in a topic that is still downloading */
 };
 
+enum backup_remains {			/* of a deleted topic; sent */
+	REMAINS_KEPT,
+	REMAINS_DISCARDED,		/* a round will hand them to the purge, perhaps only after a wait (BACKUP-20) */
+	REMAINS_PURGING,		/* until the store has been without them for a sweep interval */
+};
+
 enum backup_phase {			/* of a broker in a round; stored. The next follows when all are in this */
 	BACKUP_IDLE,
 	BACKUP_NOTED,			/* it has noted where its partitions start, and where the offsets' end */
@@ -122,6 +128,12 @@ bool meta_backup_keeps_directory(const struct meta *m, struct str directory, int
 static inline struct str backup_directory_of(const struct backup_topic *topic)
 {
 	return topic->directory.len > 0 ? topic->directory : topic->name;
+}
+
+/* The name under which a deleted topic's backup is listed. */
+static inline struct str backup_listed_name(const struct backup_topic *topic)
+{
+	return topic->is_under_former_name ? topic->former_name : topic->name;
 }
 
 /* The leader epoch in which this broker led the partition when its topic was deleted; -1: it did not. */

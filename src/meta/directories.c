@@ -26,14 +26,18 @@ static struct str name_in(struct str directory)
 	return separator ? (struct str){ directory.p, (int32_t)(separator - directory.p) } : directory;
 }
 
+bool meta_former_name_is(struct str former_name, struct str name)
+{
+	if (former_name.len == NAME_BYTES_MAX)
+		name.len = min(name.len, NAME_BYTES_MAX);
+	return str_eq(former_name, name);
+}
+
 struct str meta_former_name(const struct meta_topic *t)
 {
 	struct str first = name_in(str_of(meta_topic_directory(t)));
-	struct str present = str_of(t->name);
 
-	if (first.len == NAME_BYTES_MAX)
-		present.len = min(present.len, NAME_BYTES_MAX);
-	return str_eq(first, present) ? STR("") : first;
+	return meta_former_name_is(first, str_of(t->name)) ? STR("") : first;
 }
 
 struct meta_topic *meta_topic_by_directory(const struct meta *m, struct str directory)

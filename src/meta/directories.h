@@ -20,6 +20,8 @@ static inline const char *meta_topic_directory(const struct meta_topic *t)
 struct str meta_make_directory(struct str name, const struct uuid *id, char room[META_NAME_MAX + 1]);
 /* The name that t has lost by an exchange, cut like a directory's; empty: it has lost none. */
 struct str meta_former_name(const struct meta_topic *t);
+/* Whether a former name, which may have been cut, stands for this name. */
+bool meta_former_name_is(struct str former_name, struct str name);
 /* NULL: no topic has it. */
 struct meta_topic *meta_topic_by_directory(const struct meta *m, struct str directory);
 /* The topic with this id, which has the name or has lost it by an exchange; NULL: it was deleted. */

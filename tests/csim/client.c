@@ -30,6 +30,7 @@ int16_t client_version(const struct client *c, int16_t key)
 	case KAFKA_ALTER_PARTITION_REASSIGNMENTS:
 	case KAFKA_ELECT_LEADERS:
 	case KAFKA_DELETE_RECORDS:
+	case KAFKA_DELETE_BACKUP:
 	case KAFKA_CREATE_PARTITIONS:
 	case KAFKA_INCREMENTAL_ALTER_CONFIGS:
 		return 1;

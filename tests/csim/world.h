@@ -123,6 +123,7 @@
 	X(requested_restores, "restores by the cluster") X(requested_topics, "  of single topics") \
 	X(kept_topics, "  that kept the present one") X(replaced_restores, "  changed requests") \
 	X(cancelled_restores, "  cancelled ones") X(restored_letters, "dead letters restored") \
+	X(erasures, "kept topics erased") \
 	X(used_take_backs, "topics in use taken back") X(fenced_by_take_back, "  transactions aborted by that") \
 	X(lost_backup_objects, "objects of a backup lost") \
 	X(syncs_in_turn, "syncs on saturated volumes")

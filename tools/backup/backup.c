@@ -17,6 +17,9 @@ static const struct cli_option options[] = {
 	{ "from", true, "ID", "all but status: the backup; delete removes all objects of its cluster" },
 	{ "at", true, "TIME", "verify: the last point before this time, and not the newest" },
 	{ "topic", true, "NAME", "points, verify, delete: only this topic; delete takes a deleted one" },
+	{ "erase", false, NULL, "delete: erase the topic's records with all points that need them, and wait for that" },
+	{ "dry-run", false, NULL, "delete --erase: only say which restore points would go" },
+	{ "yes", false, NULL, "delete --erase: do not ask on a terminal" },
 	{ "since", true, "TIME", "undelete: the objects that were deleted or overwritten from this time on" },
 	{ "quorum", true, "HOST:PORT,...", "metadata: the quorum's nodes (default 127.0.0.1:9093, or $MOLDAU_QUORUM)" },
 	{ "tls-certificate", true, "FILE", "metadata: a broker's or node's, as PEM (or $MOLDAU_TLS_CERTIFICATE)" },
@@ -44,18 +47,23 @@ static json_t *deleted_topic_json(const struct describe_backup_response_deleted_
 
 static void print_status_json(const struct describe_backup_response *r)
 {
-	json_t *deleted = json_array();
+	json_t *deleted = json_array(), *erasures = json_array();
 
+	for (int32_t i = 0; i < r->remains_n; i++)
+		if (r->remains[i].state == REMAINS_DISCARDED)
+			json_array_append_new(erasures, str_to_json(r->remains[i].name));
 	for (int32_t i = 0; i < r->deleted_topics_n; i++)
 		json_array_append_new(deleted, deleted_topic_json(&r->deleted_topics[i], r->retention_ms));
-	cli_print_json(json_pack("{sb sI sI so so so sb sb so so sb so}", "enabled", r->interval_ms > 0, "interval_ms",
+	cli_print_json(json_pack("{sb sI sI so so so sb sb so so sb so so}", "enabled", r->interval_ms > 0,
+				 "interval_ms",
 				 (json_int_t)r->interval_ms, "retention_ms", (json_int_t)r->retention_ms, "backup_id",
 				 backup_id_json(&r->backup_id), "age_ms",
 				 r->age_ms >= 0 ? json_integer(r->age_ms) : json_null(), "oldest",
 				 r->oldest.len > 0 ? str_to_json(r->oldest) : json_null(), "is_behind", r->is_behind,
 				 "restoring", r->is_restoring || r->downloads_n > 0, "deleted_topics", deleted,
 				 "point_ms", r->point_ms > 0 ? json_integer(r->point_ms) : json_null(), "is_exact",
-				 r->is_exact, "locked_until_ms", time_json(r->locked_until_ms)),
+				 r->is_exact, "locked_until_ms", time_json(r->locked_until_ms),
+				 "pending_erasures", erasures),
 		       JSON_INDENT(2));
 }
 
@@ -116,6 +124,10 @@ static void print_status(const struct describe_backup_response *r)
 			       (int)t->name.len, t->name.p, backup_duration(backup_wall_ms() - t->deleted_ms, room),
 			       backup_duration(r->retention_ms - (backup_wall_ms() - t->deleted_ms), more),
 			       t->awaits_point ? " Its last records are not in the store yet." : "");
+	for (int32_t i = 0; i < r->remains_n; i++)
+		if (r->remains[i].state == REMAINS_DISCARDED)
+			printable_line(stdout, "The erasure of %.*s waits for a complete restore point.",
+				       (int)r->remains[i].name.len, r->remains[i].name.p);
 }
 
 static int show_status(struct kc *k, const struct cli *c)
@@ -125,6 +137,7 @@ static int show_status(struct kc *k, const struct cli *c)
 	struct describe_backup_response r;
 
 	wire_init(&wire_describe_backup_request, &q);
+	q.lists_remains = true;
 	int status = admin_command_call(k, KC_ANY, KAFKA_DESCRIBE_BACKUP, &q, &r, what);
 
 	if (status != CLI_OK)
@@ -341,40 +354,6 @@ static int verify_backup(struct backup_session *session)
 
 /* ---- delete ---- */
 
-static void print_kept_backup(struct str topic, struct str former_name)
-{
-	printable_line(stdout, "The records of %s stay in the store until they expire, since %.*s needs them for its "
-			       "restore points from before it was taken back.",
-		       topic.p, (int)former_name.len, former_name.p);
-	printable_line(stdout, "To remove them with those points, run `moldau backup delete --topic %.*s`.",
-		       (int)former_name.len, former_name.p);
-}
-
-static int delete_topic(struct kc *k, const struct cli *c)
-{
-	const char *what = "cannot delete the backup";
-	struct delete_backup_request q = { str_of(cli_value(c, "topic", NULL)) };
-	struct delete_backup_response r;
-	int status = admin_command_call(k, KC_ANY, KAFKA_DELETE_BACKUP, &q, &r, what);
-
-	if (status != CLI_OK)
-		return status;
-	if (r.error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
-		return kc_refused_because(what, r.error_code, "the backup has no deleted topic of this name",
-					  "\"moldau backup status\" lists the deleted topics that have a backup");
-	if (r.error_code != KAFKA_NONE)
-		return kc_refused(what, r.error_code, r.error_message);
-	if (cli_json(c))
-		cli_print_json(json_pack("{so sb so}", "topic", str_to_json(q.topic), "deleted", true, "kept_under",
-					 r.kept_under.len > 0 ? str_to_json(r.kept_under) : json_null()),
-			       JSON_INDENT(2));
-	else if (r.kept_under.len > 0)
-		print_kept_backup(q.topic, r.kept_under);
-	else
-		printable_line(stdout, "The backup of %s is being deleted.", q.topic.p);
-	return CLI_OK;
-}
-
 struct deletion {
 	struct store_purge purge;	/* first member */
 	bool is_done;
@@ -480,7 +459,7 @@ static int run_on_cluster(const struct cli *c, enum verb verb)
 	if (!k)
 		return status;
 	must(verb == VERB_STATUS || verb == VERB_DELETE);
-	status = verb == VERB_STATUS ? show_status(k, c) : delete_topic(k, c);
+	status = verb == VERB_STATUS ? show_status(k, c) : backup_delete_topic(k, c);
 	kc_close(k);
 	return status;
 }
@@ -503,7 +482,7 @@ int cmd_backup(int argc, char **argv)
 					    "  moldau backup status\n"
 					    "  moldau backup points --topic orders\n"
 					    "  moldau backup verify --config /etc/moldau/broker.conf\n"
-					    "  moldau backup delete --topic orders\n"
+					    "  moldau backup delete --topic orders --erase\n"
 					    "  moldau backup undelete --config broker.conf --since 2h\n"
 					    "  moldau backup metadata quorum.copy --quorum 10.0.0.1:9093",
 		       options, argc, argv))
@@ -514,6 +493,10 @@ int cmd_backup(int argc, char **argv)
 		return CLI_USAGE;
 	if (verb == VERB_DELETE && cli_has(&c, "topic") == cli_has(&c, "from"))
 		return admin_command_usage("delete needs either --topic NAME or --from ID", NULL);
+	if (cli_has(&c, "erase") && (verb != VERB_DELETE || !cli_has(&c, "topic")))
+		return admin_command_usage("--erase is for delete --topic NAME", NULL);
+	if ((cli_has(&c, "dry-run") || cli_has(&c, "yes")) && !cli_has(&c, "erase"))
+		return admin_command_usage("--dry-run and --yes need --erase", NULL);
 	if (cli_has(&c, "at") && (verb != VERB_VERIFY || cli_time(&c, "at", 1) <= 0))
 		return admin_command_usage("--at is for verify, and takes a time after 1970", NULL);
 	if (cli_has(&c, "since") != (verb == VERB_UNDELETE) || cli_time(&c, "since", 1) <= 0)

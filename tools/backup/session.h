@@ -54,6 +54,8 @@ const char *backup_time(int64_t ms, char room[BACKUP_TIME_BYTES]);
 const char *backup_local_time(int64_t ms, char room[BACKUP_TIME_BYTES]);
 int64_t backup_wall_ms(void);
 
+/* erasure.c: `moldau backup delete --topic`. Returns the exit status. */
+int backup_delete_topic(struct kc *k, const struct cli *c);
 /* metadata.c. Returns the exit status. */
 int backup_metadata(const struct cli *c);
 

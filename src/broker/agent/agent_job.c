@@ -617,6 +617,8 @@ bool agent_jobs(struct agent *a)
 		if (j->api->key == KAFKA_DELETE_TOPICS && agent_makes_points(a) &&
 		    control_keeps_deleted_logs(a->m, a->env->conf))
 			(void)agent_ask_for_point(a);
+		if (j->api->key == KAFKA_DELETE_BACKUP && agent_makes_points(a))
+			(void)agent_ask_for_point(a);	/* only a round begins the erasure */
 		count_unclean_elections(j);
 		send_answer(j, FORWARD_ANSWER, true);
 		job_free(j);

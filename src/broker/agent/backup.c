@@ -9,6 +9,7 @@
 #include "broker/security.h"
 #include "log/log.h"
 #include "meta/admin/backup_requests.h"
+#include "meta/admin/erasure.h"
 #include "meta/admin/restore_requests.h"
 #include "meta/directories.h"
 #include "meta/level.h"
@@ -85,6 +86,8 @@ void agent_decide_backup_request(struct agent *a, struct control *x, struct str 
 		r->has_store = conf_has_store(a->env->conf);
 		r->enforces_acls = a->env->security && a->env->security->settings.acls;
 		r->allows_without_acl = r->enforces_acls && a->env->security->settings.allow_if_no_acl;
+		if (((const struct describe_backup_request *)request)->lists_remains)
+			control_list_remains(x, r);
 		if (((const struct describe_backup_request *)request)->is_current)
 			control_touch_topics(x);
 	} else if (key == KAFKA_DELETE_BACKUP) {

@@ -49,6 +49,7 @@ json_t *restores_render_backup(const void *response, const json_t *call)
 
 	(void)call;
 	r.downloads_n = 0;
+	r.remains_n = 0;
 	r.oldest = STR_NULL;
 	return wire_to_json(&wire_describe_backup_response, 0, &r);
 }

@@ -88,12 +88,6 @@ static struct describe_backup_response_download describe_download(struct control
 	return d;
 }
 
-/* The name under which a deleted topic's backup is listed and deleted. */
-static struct str listed_name(const struct backup_topic *topic)
-{
-	return topic->is_under_former_name ? topic->former_name : topic->name;
-}
-
 void control_describe_backup(struct control *x, const struct uuid *cluster_id, struct describe_backup_response *ret)
 {
 	const struct backup_state *state = meta_backup_state(x->m);
@@ -136,58 +130,12 @@ void control_describe_backup(struct control *x, const struct uuid *cluster_id, s
 		if (meta_backup_decode(topics.v[i], &wire_backup_topic, x->arena, &topic) && topic.deleted_ms > 0 &&
 		    !topic.is_discarded && !meta_topic_internal(topic.name))
 			ret->deleted_topics[ret->deleted_topics_n++] = (struct describe_backup_response_deleted_topic){
-				control_text(x, "", listed_name(&topic), ""), topic.deleted_ms,
+				control_text(x, "", backup_listed_name(&topic), ""), topic.deleted_ms,
 				topic.keep_until_ms > x->now_ms
 			};
 	for (uint32_t i = 0; i < x->m->topics_n; i++)
 		if (topic_is_restoring(x->m->topics[i]->mirror))
 			ret->downloads[ret->downloads_n++] = describe_download(x, x->m->topics[i]);
-}
-
-static void discard_backup(struct control *x, struct backup_topic *topic, struct delete_backup_response *ret)
-{
-	if (topic->former_name.len <= 0 || topic->is_under_former_name) {
-		topic->is_discarded = true;
-		return;
-	}
-	/* Whoever clears away a kept topic would otherwise take the earlier points of the topic that is in use. */
-	topic->is_under_former_name = true;
-	ret->kept_under = copy_text(x, topic->former_name);
-}
-
-void control_delete_backup(struct control *x, const struct delete_backup_request *q, struct delete_backup_response *ret)
-{
-	struct meta_backup_range topics = meta_backup_list(x->m, BACKUP_TOPICS);
-	const struct meta_topic *live = meta_topic(x->m, q->topic);
-	struct backup_topic topic;
-	struct buf value;
-
-	wire_init(&wire_delete_backup_response, ret);
-	for (uint32_t i = 0; i < topics.n && !control_full(x); i++) {
-		if (!meta_backup_decode(topics.v[i], &wire_backup_topic, x->arena, &topic) ||
-		    !str_eq(listed_name(&topic), q->topic))
-			continue;
-		/* Until the next round, a kept topic's node has the name that the topic has lost. */
-		if (meta_topic_once_named(x->m, topic.name, &topic.id))
-			continue;
-		if (meta_operation_reading(x->m, &topic)) {	/* BACKUP-18 */
-			x->ops_n = 0;
-			ret->error_code = KAFKA_POLICY_VIOLATION;
-			ret->error_message = STR("A restore needs that backup. Wait until it has ended, or cancel it; "
-						 "see `moldau backup restores`.");
-			return;
-		}
-		discard_backup(x, &topic, ret);
-		meta_put_backup(&value, &wire_backup_topic, &topic);
-		control_op(x, META_SET, copy_path(x, topics.v[i]), &value, topics.v[i]->version);
-	}
-	if (x->ops_n > 0) {
-		control_check_topics(x);	/* a restore that is recorded meanwhile changes /topics */
-		return;
-	}
-	ret->error_code = live ? KAFKA_INVALID_REQUEST : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-	ret->error_message = live ? STR("The topic exists. Delete it first, or set backup.enable=false for it.") :
-				    STR("The backup has no deleted topic of this name.");
 }
 
 static struct backup_topic_successors list_successors(struct control *x, const struct meta_part *p)

@@ -6,8 +6,6 @@
 #include "meta/backups.h"
 
 void control_describe_backup(struct control *x, const struct uuid *cluster_id, struct describe_backup_response *ret);
-void control_delete_backup(struct control *x, const struct delete_backup_request *q,
-			   struct delete_backup_response *ret);
 /* Of RESTORE_NODES it takes only the settings; users, ACLs and quotas are the caller's. */
 void control_restore_backup(struct control *x, const struct restore_backup_request *q,
 			    struct restore_backup_response *ret);

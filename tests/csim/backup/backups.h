@@ -6,6 +6,7 @@
  *   restore.c   the operator who runs the restore, and reads the new cluster
  *   requests.c  the same operator, when the cluster carries restores out: he repeats, changes and cancels them
  *   take_back.c takes a topic of the new cluster back while it is in use; users.c has its clients
+ *   erasure.c   then erases the kept topic from the store
  */
 #ifndef CSIM_BACKUPS_H
 #define CSIM_BACKUPS_H

@@ -340,7 +340,7 @@ static void end_broker(struct broker *b)
 	broker_kill(b, loses_power ? LOSE_POWER : 0, random_between(0, 3 * SECONDS));
 }
 
-static void cause_fault(void)
+void take_back_cause_fault(void)
 {
 	struct broker *b = &world.brokers[random_below(world.n_brokers)];
 
@@ -368,7 +368,7 @@ static void act(void)
 	backups_run_for(random_between(0, one_in(4) ? 400 * MS : 20 * MS));
 	switch (random_below(10)) {
 	case 0:
-		cause_fault();
+		take_back_cause_fault();
 		break;
 	case 1:
 	case 2:
@@ -467,6 +467,11 @@ void backups_take_back_in_use(void)
 	    is_exchanged != (meta_topic(world.meta, STR(KEPT_TOPIC)) != NULL))
 		violation("TAKE-BACK", "the topics do not show that the take-back is %s",
 			  restore_state_name(find_operation()));
+	/* The checks take time, in which the restored topic would get its first point. */
+	if (is_exchanged && one_in(4)) {
+		erasure_run();
+		return;
+	}
 	users_end_transaction();
 	users_consume();
 	users_produce();
@@ -474,4 +479,6 @@ void backups_take_back_in_use(void)
 	check_positions(is_exchanged);
 	check_disks();
 	check_copies();
+	if (is_exchanged && one_in(4))
+		erasure_run();
 }

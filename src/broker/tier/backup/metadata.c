@@ -1,5 +1,6 @@
 /* metadata.c - reads the metadata for a snapshot, and brings the topics' nodes up to date. See round.h. */
 #include "base/array.h"
+#include "base/mutant.h"
 #include "base/vector.h"
 #include "broker/tier/backup/round.h"
 #include "meta/admin/admin.h"
@@ -111,16 +112,51 @@ static bool exists(const struct round *r, const struct backup_topic *topic)
 	return found && !(topic->deleted_ms > 0 && topic_is_restoring(found->mirror));
 }
 
-/* Of a deleted topic. */
+static bool is_whole_in_previous_point(const struct round *r, const struct meta_topic *topic)
+{
+	for (int32_t p = 0; p < topic->parts_n; p++) {
+		const struct backup_entries_entry *entry = backup_find_entry(&r->previous_entries, &topic->id, p);
+
+		if (!entry || entry->as_of_ms != 0)
+			return false;
+	}
+	return true;
+}
+
+/*
+ * BACKUP-20. A topic that was restored from the discarded one has a new id, so all its records are uploaded anew.
+ * Until then, the discarded objects are their only backup.
+ */
+static bool awaits_successor(const struct round *r, const struct backup_topic *discarded)
+{
+	const struct meta *state = r->metadata.state;
+	struct str name = discarded->former_name.len > 0 ? discarded->former_name : discarded->name;
+
+	/* With backups off, no point would ever end the wait. */
+	if (!r->makes_point || mutant(ERASURE_IGNORES_SUCCESSOR))
+		return false;
+	/* The successor has been deleted too, and its last point is not stored yet. */
+	if (meta_backup_keeps_name(r->job.t->catalog, name, r->began_ms))
+		return true;
+	for (uint32_t i = 0; i < state->topics_n; i++) {
+		const struct meta_topic *topic = state->topics[i];
+
+		if (meta_former_name_is(name, str_of(topic->name)) && !is_whole_in_previous_point(r, topic))
+			return true;
+	}
+	return false;
+}
+
+/* Whether the objects of a deleted topic may go. */
 static bool has_expired(const struct round *r, const struct backup_topic *topic)
 {
 	const struct backup_listing *points = &round_manager(r)->snapshots;
 
-	if (topic->is_discarded)
-		return true;
-	if (topic->keep_until_ms > 0 || find_in_state(r, topic))
-		return false;
 	if (meta_operation_reading(r->job.t->catalog, topic))	/* BACKUP-18 */
+		return false;
+	if (topic->is_discarded)
+		return !awaits_successor(r, topic);
+	if (topic->keep_until_ms > 0 || find_in_state(r, topic))
 		return false;
 	/* The point after its deletion may have come much later, and until then the one before stands. */
 	if (r->makes_point && points->n > 0 && points->v[0].name.version <= (uint64_t)topic->last_sequence)
@@ -210,6 +246,9 @@ static void add_if_deleted(struct round *r, struct backup_topic *topic)
 		return;
 	/* No point will come, or no log waits because the quorum does not know the topic. */
 	if (was_kept && (!r->makes_point || !meta_backup_node(r->job.t->catalog, BACKUP_TOPICS, &topic->id, -1)))
+		stop_keeping_logs(topic);
+	/* The agents have dropped the logs of a discarded topic, which would leave every point incomplete. */
+	if (topic->is_discarded)
 		stop_keeping_logs(topic);
 	if ((was_kept || topic->deleted_ms == 0) && topic->keep_until_ms == 0 &&
 	    backup_find_entry(&r->previous_entries, &topic->id, 0))
