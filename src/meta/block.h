@@ -13,7 +13,7 @@
 #include "meta/streams_config.h"
 
 #define BLOCK_MAGIC 0x4d4f4c44494d4731u	/* "MOLDIMG1" */
-#define BLOCK_VERSION 14
+#define BLOCK_VERSION 15
 
 struct block_text {
 	uint32_t at;
@@ -25,10 +25,11 @@ struct block_topic {
 	struct uuid id;
 	uint32_t first;			/* index of its first partition */
 	int32_t partitions;
-	uint16_t internal, is_closing;
+	uint16_t internal;
+	uint8_t is_closing, is_taken_back;
 	uint32_t mirror_state;
 	struct block_text mirror_record, directory;
-	int64_t exchanged_ms;
+	int64_t exchanged_ms, restored_ms;
 	struct image_conf conf;
 };
 

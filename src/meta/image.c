@@ -240,6 +240,7 @@ static void read_own_topic(const struct image *im, uint32_t idx, struct image_to
 		.mirror = { (enum mirror_topic_state)t->mirror_state,
 			    { im->p + t->mirror_record.at, t->mirror_record.len } },
 		.directory = text(im, t->directory), .is_closing = t->is_closing != 0, .exchanged_ms = t->exchanged_ms,
+		.restored_ms = t->restored_ms, .is_taken_back = t->is_taken_back != 0,
 	};
 }
 

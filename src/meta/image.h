@@ -74,6 +74,7 @@ struct image_limits {			/* of this broker, all workers together */
 	uint64_t tier_search_timeout_ms;	/* remote.list.offsets.request.timeout.ms */
 	int64_t backup_interval_ms, backup_retention_ms;	/* the first is 0 below feature level 4 */
 	uint64_t names_stamp;		/* changes when a topic gets another name; 0: none ever has */
+	int64_t last_exchange_ms;	/* of the take-backs that are still recorded; 0: there is none */
 	uint32_t starts_at_tier_end;	/* follower.fetch.last.tiered.offset.enable */
 	uint32_t uses_tiering;		/* some topic of the cluster is tiered, or was; or it has to do with backups */
 	struct image_features features;	/* of the cluster */
@@ -127,6 +128,8 @@ struct image_topic {
 	struct str directory;		/* meta/directories.h */
 	bool is_closing;		/* it is about to be exchanged (BACKUP-17) */
 	int64_t exchanged_ms;		/* when a restored topic took its former name; 0: not lately */
+	int64_t restored_ms;		/* when the restore that made it ended; 0: not lately */
+	bool is_taken_back;		/* that restore was a take-back */
 	uint32_t first;			/* handle for image_part() */
 };
 

@@ -409,6 +409,18 @@ static void sort_ids(const struct block_topic *t, uint32_t *v, uint32_t n)
 	}
 }
 
+static void fill_restore(const struct meta *m, const struct meta_topic *t, struct block_topic *o)
+{
+	const struct meta_operation *node = meta_operation_by_name(m, str_of(t->name));
+
+	o->is_closing = meta_operation_is_closing(m, t);
+	o->exchanged_ms = meta_operation_exchanged_ms(m, t);
+	if (!node || !uuid_eq(&node->op.new_id, &t->id))
+		return;
+	o->restored_ms = restore_is_running(&node->op) ? node->op.began_ms : node->op.ended_ms;
+	o->is_taken_back = node->op.takes_back;
+}
+
 static void fill_topics(struct meta *m, const struct conf *c, int32_t self, struct buf *b,
 			const struct block_head *h, const struct selection *s)
 {
@@ -423,8 +435,7 @@ static void fill_topics(struct meta *m, const struct conf *c, int32_t self, stru
 		o.mirror_state = t->mirror.state;
 		o.mirror_record = put(b, (struct str){ (const char *)t->mirror.record.p, t->mirror.record.len });
 		o.directory = t->directory ? put(b, str_of(t->directory)) : o.name;
-		o.is_closing = meta_operation_is_closing(m, t);
-		o.exchanged_ms = meta_operation_exchanged_ms(m, t);
+		fill_restore(m, t, &o);
 		o.conf = *meta_topic_conf(m, c, self, t);
 		if (str_is(str_of(t->name), "__consumer_offsets"))	/* a committed offset is not old by its age */
 			o.conf.cleanup = CLEANUP_COMPACT;
@@ -607,6 +618,7 @@ static void fill_tier_limits(const struct meta *m, const struct conf *c, int32_t
 	if (meta_level(m) >= META_LEVEL_BACKUPS)
 		limits->backup_interval_ms = (int64_t)own_long(m, c, self, "backup.interval.ms");
 	limits->names_stamp = m->operations ? meta_names_stamp(m) : 0;
+	limits->last_exchange_ms = meta_operations_last_exchange_ms(m);
 	limits->uses_tiering = m->uses_tiering || m->backups || m->operations || limits->backup_interval_ms > 0;
 }
 

@@ -99,6 +99,17 @@ int64_t meta_operation_exchanged_ms(const struct meta *m, const struct meta_topi
 	return 0;
 }
 
+int64_t meta_operations_last_exchange_ms(const struct meta *m)
+{
+	const struct meta_operation *node;
+	int64_t last_ms = 0;
+
+	for (uint32_t i = 0; (node = meta_operation_at(m, i)) != NULL; i++)
+		if (node->op.takes_back && node->op.stage == STAGE_DONE)
+			last_ms = max(last_ms, node->op.ended_ms);
+	return last_ms;
+}
+
 static bool reads_topic(const struct restore_operation *op, const struct backup_topic *topic)
 {
 	if (!restore_is_running(op))
@@ -145,11 +156,26 @@ bool meta_operations_cover(struct str path)
 	return str_is(path, META_OPERATIONS_PATH) || meta_path_skip(&path, META_OPERATIONS_PATH "/");
 }
 
-static void forget_operation(struct meta_operations *all, struct str path)
+/* The image shows an operation in both of its topics. */
+static void mark_topics(struct meta *m, const struct restore_operation *op)
 {
+	struct meta_topic *topic = meta_topic(m, op->name);
+	struct meta_topic *kept = op->kept_name.len > 0 ? meta_topic(m, op->kept_name) : NULL;
+
+	if (topic)
+		meta_topic_changed(m, topic);
+	if (kept)
+		meta_topic_changed(m, kept);
+}
+
+static void forget_operation(struct meta *m, struct str path)
+{
+	struct meta_operations *all = m->operations;
+
 	for (uint32_t i = 0; i < all->n; i++) {
 		if (!str_eq(all->v[i]->path, path))
 			continue;
+		mark_topics(m, &all->v[i]->op);
 		mem_free(all->v[i]);
 		all->v[i] = all->v[--all->n];
 		return;
@@ -182,7 +208,7 @@ int meta_operations_apply(struct meta *m, const struct meta_change *c)
 	if (is_directory && c->deleted)
 		meta_operations_release(m);
 	if (c->deleted && m->operations)
-		forget_operation(m->operations, c->path);
+		forget_operation(m, c->path);
 	if (c->deleted)
 		return OK;
 	if (!m->operations)
@@ -194,12 +220,9 @@ int meta_operations_apply(struct meta *m, const struct meta_change *c)
 
 	if (!node)
 		return E_BAD;
-	forget_operation(all, c->path);
+	forget_operation(m, c->path);
 	vector_append(all->v, all->n, node);
-	struct meta_topic *topic = meta_topic(m, node->op.name);
-
-	if (topic)			/* the image says whether it is closing */
-		meta_topic_changed(m, topic);
+	mark_topics(m, &node->op);
 	return OK;
 }
 

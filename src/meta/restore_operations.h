@@ -59,6 +59,8 @@ const struct meta_operation *meta_operation_reserving(const struct meta *m, stru
 bool meta_operation_is_closing(const struct meta *m, const struct meta_topic *t);
 /* When one has given this topic's name to another; 0: none that is still recorded has. */
 int64_t meta_operation_exchanged_ms(const struct meta *m, const struct meta_topic *t);
+/* The latest of those times, of all topics. */
+int64_t meta_operations_last_exchange_ms(const struct meta *m);
 /* BACKUP-18: a running one that needs, or may yet choose, this topic of the backup. */
 const struct meta_operation *meta_operation_reading(const struct meta *m, const struct backup_topic *topic);
 /* BACKUP-18: the sequence from which on no point may expire; INT64_MAX: the operation holds none. */

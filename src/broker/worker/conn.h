@@ -38,6 +38,7 @@
 #include "broker/worker/reply.h"
 #include "broker/worker/refusals.h"
 #include "broker/worker/session.h"
+#include "broker/worker/stale_client.h"
 #include "broker/worker/stuck_client.h"
 #include "broker/worker/traffic/errors.h"
 #include "broker/worker/traffic/traffic.h"
@@ -72,6 +73,7 @@ struct conn {
 	uint64_t used_us;		/* last frame or answer */
 	struct admit admit;
 	struct stuck_client stuck;
+	struct stale_client stale;
 	struct conn_traffic traffic;
 	bool muted;			/* the port delivers no frame */
 	bool closing;			/* close() was called: nothing is taken any more */

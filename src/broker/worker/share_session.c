@@ -13,6 +13,17 @@
 #define THROTTLE_TIME_AT 9		/* after the length, the correlation id and the header's tags */
 #define DECODED_BYTES_MAX ((size_t)16 << 20)
 
+/* So the consumer is listed among the clients of its topics. */
+static void note_topics(const struct req *q, const struct share_fetch_request *fetch)
+{
+	struct image_topic topic;
+
+	for (int32_t i = 0; i < fetch->topics_n && q->w->im; i++)
+		if (image_topic_by_id(q->w->im, &fetch->topics[i].topic_id, &topic))
+			traffic_count_read(q, &(struct partition_outcome){ .slot = PART_SLOT_NONE, .topic_id = &topic.id },
+					   q->start_us);
+}
+
 void share_session_remember(struct req *q)
 {
 	struct request_header header = { .request_api_key = KAFKA_SHARE_ACKNOWLEDGE,
@@ -23,8 +34,11 @@ void share_session_remember(struct req *q)
 
 	arena_init(&arena, 4096, DECODED_BYTES_MAX);
 	buf_init(&frame, CLOSE_BYTES_MAX);
-	if (wire_decode_some(&wire_share_fetch_request, q->version, q->body, q->body_len, &arena, &fetch, NULL) == OK &&
-	    fetch.share_session_epoch == 0) {
+	int err = wire_decode_some(&wire_share_fetch_request, q->version, q->body, q->body_len, &arena, &fetch, NULL);
+
+	if (err == OK)
+		note_topics(q, &fetch);
+	if (err == OK && fetch.share_session_epoch == 0) {
 		struct share_acknowledge_request close = {
 			.group_id = fetch.group_id, .member_id = fetch.member_id, .share_session_epoch = CLOSE_EPOCH,
 		};

@@ -52,7 +52,7 @@ static void soften_end_without_transaction(const struct req *q, struct buf *resp
 }
 
 /* A consumer names partitions of one group. An admin client mostly asks for all, and does not repeat its request. */
-static bool names_partitions(struct req *q)
+bool stuck_client_names_partitions(struct req *q)
 {
 	struct offset_fetch_request m;
 
@@ -75,7 +75,7 @@ static void make_offset_fetch_retriable(struct req *q, struct buf *response)
 		return;
 	uint8_t *error = response->p + response->len - from_end;
 
-	if (be16_get(error) == KAFKA_NOT_COORDINATOR && names_partitions(q))
+	if (be16_get(error) == KAFKA_NOT_COORDINATOR && stuck_client_names_partitions(q))
 		be16_put(error, KAFKA_KAFKA_STORAGE_ERROR);
 }
 

@@ -374,6 +374,7 @@ static int16_t find_session(struct greq *q, const struct share_fetch_request *r,
 		return KAFKA_SHARE_SESSION_LIMIT_REACHED;
 	share_session_set_partitions(session, NULL, 0);	/* its locks stay */
 	session->peer = q->peer;
+	session->began_stamp = image_limits(q->p->im).last_exchange_ms;
 	q->peer->has_share_sessions = true;
 	return KAFKA_NONE;
 }

@@ -523,6 +523,17 @@ static void expire_records(struct share_partition *sp, int64_t log_start)
 		share_partition_changed(sp);
 }
 
+/* BACKUP-21: Java's share consumer keeps a topic's id until that is refused, and would stay on the kept topic. */
+static bool means_former_name(const struct share_item *item)
+{
+	const struct share_session *session = item->call->session;
+	struct image_topic topic;
+
+	if (!session || !image_topic_by_id(item->call->q->p->im, &item->partition->id.topic, &topic))
+		return false;
+	return topic.exchanged_ms > session->began_stamp;
+}
+
 /* May start a read, or set the item's error. */
 static void visit(struct share_item *item)
 {
@@ -530,7 +541,10 @@ static void visit(struct share_item *item)
 	struct part_table *table = item->call->q->p->env->table;
 	struct part_view view;
 
-	if (!item->fetched || item->error || item->records_len > 0 || (item->error = share_leadership_error(sp)))
+	if (!item->fetched || item->error || item->records_len > 0)
+		return;
+	item->error = means_former_name(item) ? KAFKA_UNKNOWN_TOPIC_ID : share_leadership_error(sp);
+	if (item->error)
 		return;
 	if (!sp->loaded || sp->reads_done < item->read_needed || sp->durable_version < sp->start_version || sp->reading)
 		return;

@@ -95,6 +95,7 @@ struct share_session {
 	struct session_partition *partitions;
 	int32_t partitions_n;
 	uint32_t fetches;		/* rotates the partition that is served first */
+	int64_t began_stamp;		/* the image's last_exchange_ms when it was opened */
 	uint64_t used_us;
 	struct share_call *call;	/* the one that may acquire for it */
 };

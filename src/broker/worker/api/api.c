@@ -137,7 +137,7 @@ void api_dispatch(struct req *q)
 	struct throttle_timer timer = throttle_begin(q);
 
 	audit_begin(q);
-	if (guard_request(q) && !api_refuse_if_disabled(q)) {
+	if (guard_request(q) && !api_refuse_if_disabled(q) && !stale_client_intercept(q)) {
 		audit_streams_heartbeat(q);
 		route(q);
 	}
@@ -148,6 +148,7 @@ void api_conn_gone(struct conn *c)
 {
 	fetch_sessions_conn_gone(c->w->sessions, c);
 	share_session_conn_gone(c);
+	stale_client_conn_gone(c);
 }
 
 int16_t api_part_error(struct worker *w, uint32_t slot, int err)

@@ -137,7 +137,8 @@ static bool fill_topic(struct req *q, const struct image_topic *t, const struct 
 		       topic_answer *a)
 {
 	a->name = t->name;
-	a->topic_id = t->id;
+	if (!stale_client_hide_id(q, t))
+		a->topic_id = t->id;
 	a->is_internal = t->internal;
 	a->topic_authorized_operations = topic_operations(q, m, t->name);
 	a->partitions = arena_array(&q->arena, (size_t)t->partitions + 1, sizeof(part_answer));

@@ -534,6 +534,8 @@ static int16_t check_exchange(const struct part_op *p, const struct uuid *id, co
 	if (topic->exchanged_ms == 0 || !id || uuid_is_zero(id))
 		return KAFKA_NONE;
 	/* A producer that names topics by id means the former name, until it has asked for the metadata again. */
+	if (stale_client_predates_exchange(p->op->q, topic))
+		return KAFKA_UNKNOWN_TOPIC_ID;
 	int64_t age_ms = cluster_now_ms(p->op->q->w->env) - topic->exchanged_ms;
 
 	return age_ms > -STALE_METADATA_MS && age_ms < STALE_METADATA_MS ? KAFKA_UNKNOWN_TOPIC_ID : KAFKA_NONE;

@@ -44,6 +44,16 @@ static bool may_read_follower(const struct fetch *f, const struct api_place *p)
 	return f->replica_id == DEBUGGING_CONSUMER || (f->m->rack_id.len > 0 && image_in_sync(&p->part, self));
 }
 
+/* BACKUP-21: told the new leader epoch, the consumer would read on in the kept topic, and not ask for metadata. */
+static bool means_former_name(const struct fetch *f, const struct fetch_want *want, const struct api_place *p)
+{
+	if (!p->known || p->topic.exchanged_ms == 0 || !f->by_id || f->replica_id >= 0)
+		return false;
+	if (want->leader_epoch < 0)
+		return stale_client_predates_exchange(f->q, &p->topic);
+	return want->leader_epoch != p->part.leader_epoch;
+}
+
 /* *place is zeroed, or what an earlier call found in the same image: the topic is often the same. */
 static void find(struct fetch *f, const struct fetch_want *want, struct api_place *place)
 {
@@ -56,6 +66,8 @@ static void find(struct fetch *f, const struct fetch_want *want, struct api_plac
 	if (place->error == KAFKA_NOT_LEADER_OR_FOLLOWER && may_read_follower(f, place))
 		place->error = KAFKA_NONE;
 	if (f->by_id && uuid_is_zero(&want->topic_id))
+		place->error = KAFKA_UNKNOWN_TOPIC_ID;
+	if (means_former_name(f, want, place))
 		place->error = KAFKA_UNKNOWN_TOPIC_ID;
 	guard_fetch(f->q, f->replica_id >= 0, f->by_id ? STR_NULL : want->topic, place);
 	if (place->error == KAFKA_NONE && f->replica_id < 0 && topic_is_restoring(place->topic.mirror))

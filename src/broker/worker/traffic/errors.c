@@ -131,6 +131,8 @@ static void note_error(void *ctx, const struct response_error *error)
 	if (state->noted == ERRORS_OF_RESPONSE || is_step_of_protocol(q->api->key, error->code) ||
 	    is_explained(q, error->code))
 		return;
+	if (error->code == KAFKA_UNKNOWN_TOPIC_ID)
+		stale_client_note_refusal(q, &error->topic_id);
 	choose_subject(q, error, &refused);
 	uint32_t name = crc32c(0, refused.name.p, (size_t)refused.name.len);
 
