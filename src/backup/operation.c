@@ -241,10 +241,20 @@ static bool download_topic(struct backup_attempt *a, struct backup_restore *r)
 
 /* ---- a take-back ---- */
 
-/* Adds them to r->obstacles. False: the cluster could not be asked. */
+/* Adds the obstacles that the listed clients are, and their groups and transactions. */
+static bool collect_client_obstacles(struct backup_restore *r, const struct present_topic *present)
+{
+	if (!restore_collect_users(r, present))
+		return false;
+	restore_judge_clients(r);
+	return true;
+}
+
+/* Fills r->obstacles. False: the cluster could not be asked. */
 static bool collect_obstacles(struct backup_restore *r, const struct present_topic *present)
 {
-	return restore_measure_room(r, present) && restore_collect_users(r, present);
+	restore_list_clients(r, present);
+	return restore_measure_room(r, present) && collect_client_obstacles(r, present);
 }
 
 static bool pass_gate(struct backup_restore *r)
@@ -260,8 +270,10 @@ static bool pass_gate(struct backup_restore *r)
 
 static bool close_present_topic(struct backup_attempt *a, struct backup_restore *r, const struct present_topic *present)
 {
+	restore_list_clients(r, present);
+	restore_warn_of_clients(r);
 	/* Each closing holds up transactions, so it is not begun in vain. */
-	if (!r->is_forced && (!restore_collect_users(r, present) || !restore_require_no_obstacles(r)))
+	if (!r->is_forced && (!collect_client_obstacles(r, present) || !restore_require_no_obstacles(r)))
 		return false;
 	if (!restore_topic_acls(r, restore_selected_topic(r)) || !restore_compare_present(r, present))
 		return false;
@@ -452,7 +464,10 @@ static bool preview(struct backup_restore *r, const struct backup_host *host)
 		return true;
 	if (!restore_find_present(r, &present) || !restore_preview_acls(r, restore_selected_topic(r)))
 		return false;
-	return restore_compare_present(r, &present) && collect_obstacles(r, &present);
+	if (!restore_compare_present(r, &present) || !collect_obstacles(r, &present))
+		return false;
+	restore_warn_of_clients(r);
+	return true;
 }
 
 void backup_respond_with_plan(const struct backup_host *host, const struct plan_restore_request *request,

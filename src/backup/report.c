@@ -122,6 +122,10 @@ void backup_make_report(const struct backup_restore *r, bool is_stored, struct a
 		.quotas = count_nodes(r, "/quotas/"),
 		.users = r->users.nodes_n,
 		.users_left_out = r->topic ? 0 : s->snapshot.users - r->users.nodes_n,
+		.clients = r->clients,
+		.clients_n = r->clients_n,
+		.lists_clients = r->clients != NULL,
+		.has_more_clients = r->has_more_clients,
 		.loses_records = s->faults > 0 || r->newest_left_out > 0,
 	};
 	for (const struct backup_object *o = s->snapshots.v; o < array_end(s->snapshots.v, s->snapshots.n); o++)

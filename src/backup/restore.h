@@ -43,6 +43,10 @@ struct backup_restore {			/* zero but for these first members */
 	uint32_t differences_n;
 	struct backup_difference *obstacles;	/* to a take-back that is not forced */
 	uint32_t obstacles_n;
+	struct restore_report_client *clients;	/* of the topic that is taken back, in the source's arena; NULL: not asked */
+	int32_t clients_n;
+	bool has_more_clients;
+	bool has_unguarded_broker;	/* of a release without BACKUP-21 */
 	bool has_begun;			/* an earlier run has begun to restore the whole cluster */
 	bool has_shown_differences;
 	bool has_changed;		/* this run may have changed the cluster */

@@ -98,6 +98,15 @@ bool restore_collect_users(struct backup_restore *r, const struct present_topic 
 /* BACKUP-17, once the topic is closing: waits until nobody is left who would mix the two topics up. */
 bool restore_await_closing(struct backup_restore *r);
 
+/* ---- clients.c: for a take-back ---- */
+
+/* Fills r->clients. A broker that does not respond leaves the list incomplete. */
+void restore_list_clients(struct backup_restore *r, const struct present_topic *present);
+/* Adds a difference if some of those fail until they are restarted. */
+void restore_warn_of_clients(struct backup_restore *r);
+/* After restore_collect_users(): adds an obstacle if a client would crash, or read the kept topic. */
+void restore_judge_clients(struct backup_restore *r);
+
 /* ---- resume.c ---- */
 
 struct str restore_time_option(const struct backup_restore *r);

@@ -107,6 +107,7 @@ static bool ask_brokers(struct backup_restore *r, const struct present_topic *pr
 		if (err != OK || response.error_code != KAFKA_NONE)
 			break;
 		next.is_closing &= response.is_closing;
+		r->has_unguarded_broker |= !response.guards_stale_clients;
 		add_shards(&next, &response);
 		add_users(&next, present->brokers[i], &response);
 	}
@@ -227,7 +228,7 @@ static int remove_consumer(struct backup_source *s, const struct user *u, int16_
 	return err;
 }
 
-/* They join again, and then get no position until the exchange. */
+/* The members join again, and then get no position until the exchange. */
 static bool fence_members(struct backup_source *s, const struct survey *survey)
 {
 	for (const struct user *u = survey->users; u < array_end(survey->users, survey->users_n); u++) {

@@ -164,7 +164,27 @@ static void print_take_back(const struct command *cmd)
 		snprintf(size, sizeof size, ", which has %lld offset%s,", (long long)offsets, plural_ending(offsets));
 	printable_line(cmd->out, "The present %s%s is kept as %.*s.", name, size, (int)cmd->op.kept_name.len,
 		       cmd->op.kept_name.p);
-	fputs("It stays in use until the restored topic is whole. Then the two are exchanged in one step.\n", cmd->out);
+	if (cmd->op.takes_back)
+		fputs("It stays in use until the restored topic is whole. Then the two are exchanged in one step.\n",
+		      cmd->out);
+	else
+		fputs("This cluster does that as release 0.6.0 does: it deletes the topic first, and then restores both\n"
+		      "from the backup. Clients cannot use the topic meanwhile.\n",
+		      cmd->out);
+}
+
+static void print_clients(const struct command *cmd)
+{
+	const struct restore_report *report = &cmd->preview;
+	const char *found = report->clients_n > 0 ? "These are connected now:" : "The brokers see none now.";
+
+	if (!report->lists_clients) {
+		printable_line(cmd->out, "Stop every client of %s first. This cluster's release does not protect them.",
+			       cmd->request.name.p);
+		return;
+	}
+	printable_line(cmd->out, "Every client of %s has to be restarted. %s", cmd->request.name.p, found);
+	restore_print_clients(report, cmd->out);
 }
 
 static void print_preview(const struct command *cmd)
@@ -189,6 +209,8 @@ static void print_preview(const struct command *cmd)
 	for (int32_t i = 0; i < report->differences_n; i++)
 		printable_line(cmd->out, "* %.*s", (int)report->differences[i].message.len,
 			       report->differences[i].message.p);
+	if (cmd->op.kept_name.len > 0)
+		print_clients(cmd);
 	for (int32_t i = 0; i < report->obstacles_n; i++)
 		printable_line(cmd->out, "! %.*s", (int)report->obstacles[i].message.len,
 			       report->obstacles[i].message.p);
@@ -289,6 +311,10 @@ static void print_topic_result(const struct command *cmd, const struct restore_r
 	if (op->kept_name.len > 0)
 		printable_line(stdout, "What it had before is in %.*s. Delete that topic when nobody needs it.",
 			       (int)op->kept_name.len, op->kept_name.p);
+	if (report->clients_n <= 0)
+		return;
+	puts("Restart these clients, which were connected at the exchange:");
+	restore_print_clients(report, stdout);
 }
 
 static int print_result(struct command *cmd)

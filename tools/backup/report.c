@@ -28,6 +28,19 @@ static json_t *differences_json(const struct restore_report_difference *v, int32
 	return list;
 }
 
+/* Null: the cluster has not looked for them. */
+static json_t *clients_json(const struct restore_report *r)
+{
+	json_t *list = r->lists_clients ? json_array() : json_null();
+
+	for (const struct restore_report_client *c = r->clients; c < array_end(r->clients, r->clients_n); c++)
+		json_array_append_new(list, json_pack("{so so so so sb sb}", "client_id", str_to_json(c->client_id),
+						      "software", str_to_json(c->software), "address",
+						      str_to_json(c->address), "principal", str_to_json(c->principal),
+						      "writes", c->writes, "reads", c->reads));
+	return list;
+}
+
 json_t *restore_report_json(const struct restore_report *r, bool is_dry_run)
 {
 	json_t *topics = json_array(), *faults = json_array();
@@ -38,7 +51,7 @@ json_t *restore_report_json(const struct restore_report *r, bool is_dry_run)
 	for (const struct restore_report_fault *f = r->faults; f < array_end(r->faults, r->faults_n); f++)
 		json_array_append_new(faults, json_pack("{so si so}", "topic", str_to_json(f->topic), "partition",
 							(int)f->partition, "message", str_to_json(f->message)));
-	return json_pack("{so sb sb sI so so si si si si si so sb so sI so so}", "backup_id",
+	return json_pack("{so sb sb sI so so si si si si si so sb so sI so so so sb}", "backup_id",
 			 backup_id_json(&r->backup_id), "dry_run", is_dry_run, "was_finished", r->was_finished,
 			 "time_ms", (json_int_t)r->time_ms, "complete_ms",
 			 r->complete_ms >= 0 ? json_integer(r->complete_ms) : json_null(), "topics", topics, "groups",
@@ -46,7 +59,8 @@ json_t *restore_report_json(const struct restore_report *r, bool is_dry_run)
 			 "users_left_out", (int)r->users_left_out, "faults", faults, "is_exact", r->is_exact,
 			 "differences", differences, "points", (json_int_t)r->points, "first_point_ms",
 			 r->points > 0 ? json_integer(r->first_point_ms) : json_null(), "obstacles",
-			 differences_json(r->obstacles, r->obstacles_n));
+			 differences_json(r->obstacles, r->obstacles_n), "clients", clients_json(r), "has_more_clients",
+			 r->has_more_clients);
 }
 
 /* ---- text ---- */
@@ -85,6 +99,35 @@ static void print_topics(const struct restore_report *r, bool is_single)
 	cli_table_print(table, stdout);
 	if (r->topics_left_out > 0)
 		printf("And %d more topics.\n", (int)r->topics_left_out);
+}
+
+static const char *describe_use(const struct restore_report_client *c)
+{
+	if (c->writes && c->reads)
+		return "writes and reads";
+	return c->writes ? "writes" : "reads";
+}
+
+void restore_print_clients(const struct restore_report *r, FILE *to)
+{
+	struct cli_table *table = cli_table_new(5, (const char *const[]){ "CLIENT", "ADDRESS", "SOFTWARE", "USER", "USE" });
+
+	for (const struct restore_report_client *c = r->clients; c < array_end(r->clients, r->clients_n); c++) {
+		const struct str cells[] = { c->client_id, c->address, c->software, c->principal };
+
+		for (size_t i = 0; i < sizeof cells / sizeof *cells; i++) {
+			struct str cell = cells[i].len > 0 ? cells[i] : STR("-");
+
+			cli_table_cell(table, "%.*s", (int)cell.len, cell.p);
+		}
+		cli_table_cell(table, "%s", describe_use(c));
+	}
+	if (r->clients_n > 0)
+		cli_table_print(table, to);
+	else
+		cli_table_free(table);
+	if (r->has_more_clients)
+		fputs("The list of clients is incomplete. `moldau clients list --topic NAME` may show more.\n", to);
 }
 
 void restore_print_report(const struct restore_report *r, bool is_single, bool is_dry_run)

@@ -10,6 +10,7 @@ import { badge, button, card, empty, facts, link, loaded, notice, relativeTime, 
 
 const ENDED_SHOWN_MS = 3600000;
 const ONCE_MS = 1e9;
+const CLIENTS_REFRESH_MS = 10000;
 const TONES = { running: 'busy', retrying: 'bad', done: 'good', failed: 'bad', cancelled: 'idle' };
 const TITLES = { running: 'Running', retrying: 'Retrying', done: 'Done', failed: 'Failed', cancelled: 'Cancelled' };
 
@@ -64,6 +65,26 @@ function planView(report) {
   ];
 }
 
+/** @type {Column<any>[]} */
+const CLIENT_COLUMNS = [
+  { title: 'Client', cell: (c) => c.client_id },
+  { title: 'Address', cell: (c) => c.address },
+  { title: 'Software', cell: (c) => c.software || 'Unknown' },
+];
+
+/** Who uses the topic, and what stands in the way of taking it back. */
+function takeBackView(cluster, topic, atMs) {
+  const request = { topic, name: topic, taken_back: topic, at_ms: atMs ?? 0, means_deleted: atMs === undefined };
+  const load = async () => (await call(cluster, 'PlanRestore', request)).report;
+  return loaded(query(['take-back plan', cluster, topic, atMs], load, CLIENTS_REFRESH_MS), (report) => [
+    notice('busy', `Every client of ${topic} has to be restarted. Stop them now, and start them when it is done.`),
+    report.clients.length > 0 && table(CLIENT_COLUMNS, report.clients),
+    (report.has_more_clients || !report.lists_clients) && m('p.muted', 'The brokers could not list all clients.'),
+    report.differences.filter(({ kind }) => kind === 'clients_fail').map(({ message }) => notice('busy', message)),
+    report.obstacles.map(({ message }) => notice('bad', message)),
+  ]);
+}
+
 async function startRestore(cluster, topic, atMs, values) {
   const name = values.mode === 'copy' ? values.name : topic;
   const takesBack = values.mode === 'back';
@@ -101,7 +122,7 @@ function openRestoreDialog(cluster, topic, exists, atMs) {
           'Keep the present topic as',
           input(values, 'keptName', { placeholder: `${topic}-before-restore`, ...names }),
         ),
-        notice('busy', 'Stop its clients first. It is refused while a group or a transaction uses the topic.'),
+        takeBackView(cluster, topic, atMs),
       ],
       report()?.loses_records && checkbox(values, 'acceptLoss', 'Accept the loss', 'All other records are restored.'),
     ],
@@ -133,6 +154,7 @@ function outcomeView(cluster, { name, kept_name, ended_ms }) {
   return [
     `As of ${seconds(report.time_ms)}, with ${count(offsets, 'offset')}.`,
     kept_name && [' What it had before is in ', link(url`/clusters/${cluster}/topics/${kept_name}`, kept_name), '.'],
+    report.clients.map(({ client_id, address }) => m('.subtitle', `Restart the client ${client_id} at ${address}.`)),
     report.differences.filter(({ kind }) => kind !== 'retention_paused').map(({ message }) => m('.subtitle', message)),
   ];
 }
