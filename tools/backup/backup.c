@@ -504,6 +504,8 @@ int cmd_backup(int argc, char **argv)
 	(void)cli_json(&c);
 	if (verb == VERB_METADATA && (cli_has(&c, "bootstrap") || cli_has(&c, "cluster")))
 		return admin_command_usage("metadata asks the quorum, which --quorum or --profile names", NULL);
+	if (verb == VERB_VERIFY && cli_has(&c, "cluster") && !backup_names_store(&c))
+		return admin_command_usage("for a managed cluster, run `moldau clusters verify-backup NAME`", NULL);
 	if (verb == VERB_METADATA)
 		return backup_metadata(&c);
 	if (verb == VERB_STATUS && cli_has(&c, "from"))

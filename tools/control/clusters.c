@@ -403,7 +403,7 @@ static const struct cli_option options[] = {
 	{ "copy-hours", true, "FROM-TO", "set-rebalancing-rules: when copies may begin, in UTC, as 22-6; or 0-24" },
 	{ "from", true, "BACKUP", "restore: a backup's id, or its cluster's name (default NAME)" },
 	{ "at", true, "TIME", "restore: the last restore point before this time, such as 2h (ago)" },
-	{ "dry-run", false, NULL, "restore: list what is there and how old it is" },
+	{ "dry-run", false, NULL, "restore: list what is there, and read every record of it" },
 	{ "clone", false, NULL, "restore: make a second cluster, which never changes the original's objects" },
 	{ "accept-loss", false, NULL, "restore: go on without the records of missing or damaged objects" },
 	{ "without-users", false, NULL, "restore: leave the users out, which needs no key" },
@@ -453,6 +453,7 @@ static const struct cli_verb verbs[] = {
 	{ "set-backup", 2, 2, "NAME INTERVAL|off" },
 	{ "list-backups", 0, 0, "" },
 	{ "restore", 1, 1, "NAME" },
+	{ "verify-backup", 1, 1, "BACKUP" },
 	{ "delete-backup", 1, 1, "BACKUP" },
 	{ "set-rebalancing-rules", 1, 1, "NAME" },
 };
@@ -483,6 +484,7 @@ static int (*const run[])(const struct clusters_command *cmd) = {
 	clusters_set_backup,
 	clusters_list_backups,
 	clusters_restore,
+	clusters_verify_backup,
 	clusters_delete_backup,
 	clusters_set_rebalancing_rules,
 };
@@ -494,7 +496,8 @@ int cmd_clusters(int argc, char **argv)
 	if (!cli_parse(&c, "moldau clusters", "moldau clusters create|list|describe|delete|scale|set-type|set-version|"
 		       "set-storage|set-monitoring|set-rebalancing|configure|reboot|upgrade|cancel|set-security|"
 		       "set-autoscaling|set-tiered|set-registry|set-backup|list-backups|restore|delete-backup|"
-		       "set-rebalancing-rules|import-ca|attach|detach|list-attached [NAME] [VALUE] [OPTION]...\n\n"
+		       "verify-backup|set-rebalancing-rules|import-ca|attach|detach|list-attached "
+		       "[NAME] [VALUE] [OPTION]...\n\n"
 		       "  . data/aws.env\n  moldau clusters create demo --brokers 3\n  moldau clusters describe demo\n"
 		       "  moldau clusters scale demo 6\n  moldau clusters configure demo server.properties\n"
 		       "  moldau clusters attach legacy --command-config client.properties",

@@ -33,6 +33,7 @@ void clusters_print_kept_backup(const json_t *cluster);
 int clusters_find_deletable(const struct clusters_command *cmd, json_t **ret);
 int clusters_set_backup(const struct clusters_command *cmd);
 int clusters_list_backups(const struct clusters_command *cmd);
+int clusters_verify_backup(const struct clusters_command *cmd);
 int clusters_delete_backup(const struct clusters_command *cmd);
 int clusters_restore(const struct clusters_command *cmd);
 

@@ -275,11 +275,11 @@ static int choose_time(const struct clusters_command *cmd, const char *id, int64
 	return status;
 }
 
-/* *ret is what `moldau restore --dry-run --output json` prints. */
-static int read_contents(const struct clusters_command *cmd, const char *id, int64_t at_ms, json_t **ret)
+/* *ret is what `moldau restore --dry-run --output json` prints, or `moldau backup verify`. */
+static int read_contents(const struct clusters_command *cmd, const char *id, int64_t at_ms, bool verifies, json_t **ret)
 {
 	char previous[LINE_BYTES] = "", query[LINE_BYTES];
-	int len = snprintf(query, sizeof query, "?withoutUsers=%s",
+	int len = snprintf(query, sizeof query, "?%swithoutUsers=%s", verifies ? "verify=true&" : "",
 			   cli_has(cmd->cli, "without-users") ? "true" : "false");
 
 	if (at_ms > 0 || cli_has(cmd->cli, "at"))
@@ -344,8 +344,75 @@ static void print_contents(const json_t *contents)
 	       (int)record_int(contents, "users"));
 	for (size_t i = 0; i < json_array_size(differences); i++)
 		printable_line(stdout, "* %s", record_text(json_array_get(differences, i), "message"));
+	if (json_is_true(record_get(contents, "verified")))
+		puts("Every record was read, and is whole.");
 	putchar('\n');
 	fflush(stdout);
+}
+
+static void print_faults(const json_t *faults)
+{
+	for (size_t i = 0; i < json_array_size(faults); i++) {
+		const json_t *fault = json_array_get(faults, i);
+
+		printable_line(stderr, "%s-%d: %s", record_text(fault, "topic"), (int)record_int(fault, "partition"),
+			       record_text(fault, "message"));
+	}
+}
+
+/* Operators delete a cluster's last volumes once the dry run has passed, so that has to read the records too. */
+static int verify_contents(const struct clusters_command *cmd, const char *id, json_t *contents)
+{
+	int64_t at_ms = record_int(contents, "points") > 0 ? record_int(contents, "time_ms") : 0;
+	json_t *result = NULL;
+
+	json_object_set_new(contents, "verified", json_false());
+	if (json_array_size(record_get(contents, "faults")) > 0)
+		return CLI_OK;
+	int status = read_contents(cmd, id, at_ms, true, &result);
+
+	if (record_get(result, "ok")) {
+		json_object_set(contents, "verified", record_get(result, "ok"));
+		json_object_set(contents, "faults", record_get(result, "faults"));
+	} else if (status == CLI_OK) {
+		fputs("Warning: no record was read, because the control plane runs an earlier release.\n", stderr);
+	}
+	json_decref(result);
+	return status;
+}
+
+static int report_verification(const struct clusters_command *cmd, json_t *result)
+{
+	bool is_whole = json_is_true(record_get(result, "ok"));
+	char time[BACKUP_TIME_BYTES];
+
+	if (!record_get(result, "ok")) {
+		cli_error("cannot verify the backup", "the control plane runs an earlier release",
+			  "Upgrade it, or run \"moldau backup verify --config\" with the store's settings.");
+		return CLI_FAILED;
+	}
+	print_faults(record_get(result, "faults"));
+	if (cli_json(cmd->cli))
+		cli_print_json(json_incref(result), JSON_INDENT(2));
+	else
+		printf("The point of %s is %s: %lld records in %d partitions were read.\n",
+		       backup_time(record_int(result, "time_ms"), time), is_whole ? "whole" : "damaged",
+		       (long long)record_int(result, "records"), (int)record_int(result, "partitions"));
+	return is_whole ? CLI_OK : CLI_FAILED;
+}
+
+int clusters_verify_backup(const struct clusters_command *cmd)
+{
+	json_t *backup, *result = NULL;
+	int status = find_backup(cmd, cmd->name, &backup);
+
+	if (status == CLI_OK)
+		status = read_contents(cmd, record_text(backup, "backupId"), cli_time(cmd->cli, "at", 0), true, &result);
+	if (status == CLI_OK)
+		status = report_verification(cmd, result);
+	json_decref(result);
+	json_decref(backup);
+	return status;
 }
 
 static int report_contents(const struct clusters_command *cmd, json_t *contents)
@@ -356,12 +423,7 @@ static int report_contents(const struct clusters_command *cmd, json_t *contents)
 		print_contents(contents);
 	else if (cli_has(cmd->cli, "dry-run"))
 		cli_print_json(json_incref(contents), JSON_INDENT(2));
-	for (size_t i = 0; i < json_array_size(faults); i++) {
-		const json_t *fault = json_array_get(faults, i);
-
-		printable_line(stderr, "%s-%d: %s", record_text(fault, "topic"), (int)record_int(fault, "partition"),
-			       record_text(fault, "message"));
-	}
+	print_faults(faults);
 	if (json_array_size(faults) == 0 || cli_has(cmd->cli, "accept-loss"))
 		return CLI_OK;
 	cli_error("objects of the backup are missing or damaged", NULL,
@@ -397,7 +459,9 @@ int clusters_restore(const struct clusters_command *cmd)
 	if (status == CLI_OK)
 		status = choose_time(cmd, id, &at_ms);
 	if (status == CLI_OK)
-		status = read_contents(cmd, id, at_ms, &contents);
+		status = read_contents(cmd, id, at_ms, false, &contents);
+	if (status == CLI_OK && cli_has(cmd->cli, "dry-run"))
+		status = verify_contents(cmd, id, contents);
 	if (status == CLI_OK)
 		status = report_contents(cmd, contents);
 	if (status == CLI_OK && cli_has(cmd->cli, "at")) {	/* a relative time would move on */

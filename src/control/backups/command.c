@@ -90,11 +90,26 @@ static json_t *build_client_settings(const struct cluster *cluster)
 	return settings;
 }
 
+/* argv has n arguments so far. */
+static void add_restore_options(const char **argv, size_t n, const json_t *restore, bool is_dry_run)
+{
+	if (is_dry_run)
+		argv[n++] = "--dry-run";
+	if (json_is_true(restore_get_clone(restore)))
+		argv[n++] = "--clone";
+	else if (json_is_true(restore_get_force(restore)))
+		argv[n++] = "--force";
+	if (json_is_true(restore_get_accept_loss(restore)))
+		argv[n++] = "--accept-loss";
+	argv[n] = "--accept-shorter-retention";	/* it has the original's, unless the request names another */
+}
+
 static bool spawn_command(struct restore_command *command, const struct control *control, const json_t *restore,
 			  const struct cluster *cluster)
 {
 	char store[PATH_BYTES], client[PATH_BYTES], pid[PATH_BYTES], log[PATH_BYTES], from[PATH_BYTES], at[PATH_BYTES];
-	const char *argv[ARGUMENTS_MAX] = { control->backup.program, "restore", from, "--config",
+	bool verifies = !cluster && json_is_true(restore_get_verify(restore));
+	const char *argv[ARGUMENTS_MAX] = { control->backup.program, verifies ? "backup" : "restore", from, "--config",
 					    format_path(command, "store.conf", store) };
 	size_t n = 5;
 
@@ -104,15 +119,10 @@ static bool spawn_command(struct restore_command *command, const struct control 
 	snprintf(at, sizeof at, "--at=%lld", (long long)restore_get_at_ms(restore));
 	if (restore_get_at_ms(restore) > 0)
 		argv[n++] = at;
-	if (!cluster)
-		argv[n++] = "--dry-run";
-	if (json_is_true(restore_get_clone(restore)))
-		argv[n++] = "--clone";
-	else if (json_is_true(restore_get_force(restore)))
-		argv[n++] = "--force";
-	if (json_is_true(restore_get_accept_loss(restore)))
-		argv[n++] = "--accept-loss";
-	argv[n++] = "--accept-shorter-retention";	/* it has the original's, unless the request names another */
+	if (verifies)
+		argv[n] = "verify";
+	else
+		add_restore_options(argv, n, restore, !cluster);
 	if (shm_mkdir(command->directory) != OK)
 		return false;
 	if (!write_settings(store, build_store_settings(control, restore)))

@@ -27,7 +27,10 @@ struct restore_command;
 
 /* False: the restore wants the users, and the key file has gone; why says so. */
 bool command_has_key(const struct control *control, const json_t *restore, char *why);
-/* restore: proto/control/restore.def. With cluster NULL, it is a dry run. NULL: why has the reason. */
+/*
+ * restore: proto/control/restore.def. With cluster NULL, it is a dry run, or `moldau backup verify` if the request
+ * says so. NULL: why has the reason.
+ */
 struct restore_command *command_start(struct control *control, const json_t *restore, const struct cluster *cluster,
 				      char *why);
 const struct command_status *command_poll(struct restore_command *command);

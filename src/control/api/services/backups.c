@@ -196,6 +196,7 @@ void handle_describe_backup(struct call *call)
 	restore_put_at_ms(restore, json_integer(at_ms));
 	restore_put_backup_id(restore, backups_format_id(&id));
 	restore_put_without_users(restore, json_boolean(is_set_in_query(call, "withoutUsers")));
+	restore_put_verify(restore, json_boolean(is_set_in_query(call, "verify")));
 	bool has_key = command_has_key(call->control, restore, why);
 	const struct command_status *status = has_key ? command_poll_dry_run(call->control, restore, why) : NULL;
 
