@@ -450,6 +450,18 @@ bool backup_is_erased(struct backup_source *s, const struct uuid *topic_id, bool
 	return true;
 }
 
+static bool decrypt_with_any_key(const struct backup_port *port, const char *key, struct bytes sealed, struct buf *plain)
+{
+	if (backup_decrypt(port->crypto, str_of(key), sealed, plain))
+		return true;
+	for (uint32_t i = 0; i < port->earlier_keys_n; i++) {
+		buf_reset(plain);
+		if (backup_decrypt(port->crypto, str_of(port->earlier_keys[i]), sealed, plain))
+			return true;
+	}
+	return false;
+}
+
 bool backup_decrypt_users(struct backup_source *s, const char *key, struct backup_nodes *ret)
 {
 	struct bytes sealed = s->snapshot.secrets;
@@ -459,14 +471,15 @@ bool backup_decrypt_users(struct backup_source *s, const char *key, struct backu
 	if (!key || sealed.len <= 0)
 		return true;
 	buf_init(&plain, BACKUP_OBJECT_BYTES_MAX);
-	void *kept = backup_decrypt(s->port->crypto, str_of(key), sealed, &plain) ? arena_alloc(&s->arena, plain.len) :
-										    NULL;
+	void *kept = decrypt_with_any_key(s->port, key, sealed, &plain) ? arena_alloc(&s->arena, plain.len) : NULL;
 	bool ok = kept && wire_decode(&wire_backup_nodes, 0, memcpy(kept, plain.p, plain.len), plain.len, &s->arena,
 				      ret) == OK;
 
 	buf_release(&plain);
 	if (!ok)
-		return backup_fail(s, "Give the original's key, or none to do without the users.",
+		return backup_fail(s,
+				   "Give the original's key, or none to do without the users. `moldau hosts rotate` keeps "
+				   "earlier keys as DIR/backup.key.1 and so on; add --config DIR/store.conf to try those.",
 				   "backup.secrets.key is not the key of this backup");
 	return true;
 }

@@ -21,6 +21,8 @@ struct backup_port {
 	void (*show_progress)(void *ctx, const char *line);
 	void (*on_fault)(void *ctx, struct str topic, int32_t partition, const char *message);	/* of the backup */
 	void (*show_difference)(void *ctx, const char *line);	/* before a restore changes anything */
+	char **earlier_keys;		/* of the users, for points from before a rotation */
+	uint32_t earlier_keys_n;
 	void *ctx;
 };
 

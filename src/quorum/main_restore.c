@@ -12,10 +12,12 @@
 #include "base/be.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "base/strings.h"
 #include "os/clock_os.h"
 #include "quorum/log/rlog.h"
 #include "quorum/main_alone.h"
 #include "quorum/main_import.h"
+#include "wire/mp.h"
 #include "wire/quorum_copy.h"
 
 static const char *find_problem(const uint8_t *p, uint64_t len)
@@ -53,6 +55,45 @@ static const char *load_tree(const uint8_t *p, uint64_t len, const struct node_c
 	return NULL;
 }
 
+/* The records of auth/records.h begin with their format and their name. Returns how many it has printed. */
+static uint32_t print_names(const struct coord *tree, const char *directory, const char *prefix, const char *kind)
+{
+	const struct znode *parent = coord_find(tree, str_of(directory));
+	uint32_t printed = 0;
+
+	for (const struct znode *n = parent ? parent->first : NULL; n; n = n->next) {
+		if (n->value_len <= 0 || !str_has_prefix((struct str){ n->name, n->name_len }, str_of(prefix)))
+			continue;
+		struct mp_reader r = mp_open((struct bytes){ n->value, n->value_len });
+
+		mp_array(&r);
+		mp_int(&r);
+		struct str name = mp_str(&r);
+
+		printf("  %s ", kind);
+		for (int32_t i = 0; i < name.len; i++) {
+			uint8_t byte = (uint8_t)name.p[i];
+
+			printf(byte >= ' ' && byte <= '~' ? "%c" : "\\x%02x", byte);
+		}
+		putchar('\n');
+		printed++;
+	}
+	return printed;
+}
+
+/* Only the lost metadata knew which of them were removed since, so all are listed. */
+static void print_logins(const struct coord *tree)
+{
+	uint32_t printed = print_names(tree, "/users", "", "user");
+
+	printed += print_names(tree, "/tokens", "key-", "access key");
+	printed += print_names(tree, "/tokens", "signer-", "access key or role");
+	if (printed > 0)
+		puts("These can log in after the restore, with their secrets of that time. If you have removed or changed "
+		     "one since, do that again.");
+}
+
 int main_restore(struct loop_os *loop, struct disk *d, const struct node_config *conf, const char *path,
 		 bool only_check, char *why, size_t cap)
 {
@@ -70,6 +111,8 @@ int main_restore(struct loop_os *loop, struct disk *d, const struct node_config 
 		       (unsigned long long)coord_nodes(tree), conf->cluster_id,
 		       (long long)(clock_os()->wall_ms(clock_os()) / 1000) -
 			       (long long)(be64_get(file + QUORUM_COPY_AT_TIME) / 1000));
+	if (!problem)
+		print_logins(tree);
 	mem_free(file);
 	if (problem || only_check) {
 		coord_free(tree);

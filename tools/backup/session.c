@@ -1,11 +1,14 @@
 /* session.c - see session.h. */
 #include "session.h"
 
+#include <limits.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "base/vector.h"
 #include "os/clock_os.h"
 #include "os/crypto/crypto_os.h"
+#include "os/disk/file_os.h"
 #include "os/store/store_pool_os.h"
 #include "store/open.h"
 #include "tools/admin/cluster_admin.h"
@@ -15,6 +18,7 @@
 #include "wire/reflect.h"
 
 #define IDS_MAX 20
+#define EARLIER_KEYS_MAX 1000
 #define PIPED_PROGRESS_MS 10000
 #define READING_MS 600000		/* for a broker that reads a large backup */
 
@@ -97,6 +101,22 @@ static void show_difference(void *ctx, const char *line)
 	printable_line(stderr, "note: %s", line);
 }
 
+/* `moldau hosts rotate` keeps them beside the key's file, under its name with a number. Some may have been removed. */
+static void read_earlier_keys(struct backup_port *port, const char *key_file)
+{
+	char path[PATH_MAX];
+
+	for (int number = 1; key_file && key_file[0] && number <= EARLIER_KEYS_MAX; number++) {
+		snprintf(path, sizeof path, "%s.%d", key_file, number);
+		char *text = file_read_text(path, NULL);
+		struct str key = text ? conf_trim(str_of(text)) : STR_NULL;
+
+		if (key.len > 0)
+			vector_append(port->earlier_keys, port->earlier_keys_n, mem_strdup(key.p, (size_t)key.len));
+		mem_free(text);
+	}
+}
+
 int backup_session_open(struct backup_session *session, const struct cli *c)
 {
 	static struct store_settings settings;
@@ -113,6 +133,7 @@ int backup_session_open(struct backup_session *session, const struct cli *c)
 		.faults = json_array(),
 		.notes = json_object(),
 	};
+	read_earlier_keys(&session->port, conf_str(conf, "backup.secrets.key.file"));
 	return CLI_OK;
 }
 

@@ -354,6 +354,35 @@ static bool write_last_batch(struct session *s, json_t *records)
 	return commit_batch(s);
 }
 
+static void print_login(const char *kind, const char *name, const char *id)
+{
+	json_t *text = json_string(name);
+	char *quoted = json_dumps(text, JSON_ENCODE_ANY | JSON_ENSURE_ASCII);
+
+	fprintf(stderr, "  %s %s%s%s\n", kind, quoted ? quoted : "", id[0] ? " " : "", id);
+	free(quoted);
+	json_decref(text);
+}
+
+/* Only the lost state knew which of them were revoked since, so all are listed. */
+static void report_logins(json_t *records)
+{
+	const char *path, *id;
+	json_t *record;
+
+	json_object_foreach(records, path, record) {
+		enum store_table table = store_parse_path(path, &id);
+
+		if (table == STORE_KEYS)
+			print_login(key_json_trust_policy(record) ? "role" : "access key", key_get_name(record), id);
+		else if (table == STORE_SECRETS && secret_get_user_name(record)[0])
+			print_login("user", secret_get_user_name(record), "");
+	}
+	fputs("These can log in now, with their secrets of that time. If you have revoked or changed one since, do that "
+	      "again.\n",
+	      stderr);
+}
+
 bool backup_restore(struct loop_os *loop, const struct store_address *store, json_t *backup, char *why)
 {
 	json_t *records = record_get(backup, "records");
@@ -371,8 +400,10 @@ bool backup_restore(struct loop_os *loop, const struct store_address *store, jso
 		succeeded = write_early_records(&s, records);
 	if (succeeded)
 		succeeded = write_last_batch(&s, records);
-	if (succeeded)
+	if (succeeded) {
 		report("restored", backup);
+		report_logins(records);
+	}
 	q_close(s.client);
 	json_decref(s.batch);
 	json_decref(s.nodes);
