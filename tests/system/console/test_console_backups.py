@@ -69,6 +69,7 @@ def test_a_topic_is_deleted_restored_and_taken_back():
         shop.moldau("produce", "orders", stdin="bad\n")
         browser.click("Restore this point")
         browser.fill(mode="Take orders back")
+        browser.see("Every client of orders has to be restarted.", "dialog")
         browser.fill(keptName="spoiled")
         browser.click("Restore")
         browser.see("What it had before is in spoiled.", ".restores")

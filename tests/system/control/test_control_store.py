@@ -127,7 +127,9 @@ def test_a_lost_store_is_restored_and_manages_the_running_clusters_again():
                            (text.replace('"format":1', '"format":2', 1), "newer release")):
             refused = control(plane, "--restore", "-", stdin=bad)
             assert refused.returncode == 1 and fault in refused.stderr, refused.stderr
-        assert control(plane, "--restore", "backup.json").returncode == 0
+        restored = control(plane, "--restore", "backup.json")
+        assert restored.returncode == 0 and restored.stderr.count("  access key ") == 2
+        assert key["accessKeyId"] in restored.stderr and key["secretAccessKey"] not in restored.stderr
 
         assert plane.start().env == env and Path(f"{plane.dir}/ca.pem").read_text() == ca
         assert plane.request("GET", "/v1/clusters", key=key)[0] == 200

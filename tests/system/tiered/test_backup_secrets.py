@@ -91,7 +91,7 @@ def test_the_login_of_a_mirror_is_in_no_object(tiered):
     assert not is_stored(target, librdkafka(source.bootstrap)["sasl.password"].encode())
 
 
-def test_after_a_change_of_the_key_only_the_earlier_users_need_the_old_one(tiered):
+def test_after_a_change_of_the_key_only_the_earlier_users_need_the_old_one(tiered, tmp_path):
     old, right, _ = with_bad_record(tiered)
     for user in "alice", "bob":
         old.moldau("users", "set", user, stdin="former-password\n")
@@ -103,6 +103,10 @@ def test_after_a_change_of_the_key_only_the_earlier_users_need_the_old_one(tiere
     verify = "backup", "verify", *store_of(old), "--set", f"backup.secrets.key={NEW_KEY}"
     wait_for("a point with the new key", lambda: outcome(old, *verify)[0] == 0, 60)
     assert "not the key" in outcome(old, *verify, "--at", before)[1]
+    assert "backup.key.1" in outcome(old, *verify, "--at", before)[1]
+    for name, key in ("backup.key", NEW_KEY), ("backup.key.1", "x" * 32), ("backup.key.3", FAST["backup.secrets.key"]):
+        (tmp_path / name).write_text(key + "\n")
+    old.moldau(*verify[:-1], f"backup.secrets.key.file={tmp_path}/backup.key", "--at", before)
     old.moldau("topics", "restore", "orders", "--at", right, "--as", "copy")
     assert read(old, "copy") == GOOD
     destroy(old)

@@ -97,6 +97,19 @@ def test_a_backup_outlives_its_cluster_and_follows_the_restored_one():
 
 
 @isolated
+def test_a_verification_and_a_dry_run_find_one_changed_byte():
+    with ControlPlane() as plane:
+        fill(launch(plane, "create", "shop", *SMALL, "--backup", "400ms"), "first order\nsecond order\n")
+        assert "is whole: 2 records" in plane.clusters("verify-backup", "shop").stdout
+        clusters(plane, "delete", "shop")
+        assert clusters(plane, "restore", "shop", "--dry-run")["verified"]
+        for piece in Path(plane.dir, "tier").rglob("*.segment"):
+            piece.write_bytes(piece.read_bytes().replace(b"second order", b"second ordeR"))
+        assert "orders-0" in failure(plane, "verify-backup", "shop")
+        assert "missing or damaged" in failure(plane, "restore", "shop", "--dry-run")
+
+
+@isolated
 def test_a_cluster_whose_backup_is_behind_is_deleted_only_by_force():
     with ControlPlane() as plane:
         shop = fill(launch(plane, "create", "shop", *SMALL, "--backup", "400ms"))
@@ -221,7 +234,10 @@ def test_the_runbook_for_a_managed_cluster_and_a_restore_that_is_interrupted():
         shutil.rmtree(f"{old.dir}/volumes")
         plane.start()
         run_example(plane, "restoring-a-cluster.md", "If its volumes are lost")
-        new = launch(plane, "describe", "shop")
+        assert read(launch(plane, "describe", "shop-2"), 4000, "t") == RECORDS
+        clusters(plane, "delete", "shop-2")
+        clusters(plane, "delete-backup", "shop-2")
+        new = launch(plane, "restore", "shop")
         assert read(new, 4000, "t") == RECORDS and read(new) == "one\ntwo\n"
 
         wait_backed_up(new)

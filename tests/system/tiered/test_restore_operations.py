@@ -188,7 +188,8 @@ def test_the_commands_of_the_manual(tiered, tmp_path):
     old.moldau("topics", "delete", "orders")
     wait_for("its last point", lambda: [topic["awaits_point"] for topic in
                                         as_json(old, "backup", "status")["deleted_topics"]] == [False], 60)
-    run_examples(old, examples("restoring-a-topic.md", label), right, tmp_path)
+    *restoring, erasing = examples("restoring-a-topic.md", label)
+    run_examples(old, restoring, right, tmp_path)
     assert read(old, "orders") == read(old, "orders-then") == GOOD and read(old, "orders-bad") == ALL
     again = outcome(old, "topics", "restore", "orders", "--at", now(), "--keep-as", "orders-bad", "--yes")[1]
     assert "cannot be kept as orders-bad, because that name is taken" in again
@@ -204,3 +205,4 @@ def test_the_commands_of_the_manual(tiered, tmp_path):
     wait_backed_up(new)
     run_examples(new, [*examples("backup.md", label), *others], right, tmp_path)
     assert read(new, "orders") == read(new, "orders-before") == GOOD
+    run_examples(new, [erasing], right, tmp_path)

@@ -77,8 +77,8 @@ def test_clearing_the_kept_topic_away_leaves_the_earlier_points(tiered, wait_ms)
     cluster.moldau("topics", "delete", "kept")
     wait_for("the deleted topic", lambda: [t["name"] for t in as_json(cluster, "backup", "status")["deleted_topics"]
                                            if not t["awaits_point"]] == ["kept"], 60)
-    assert as_json(cluster, "backup", "delete", "--topic", "kept") == {"topic": "kept", "deleted": True,
-                                                                       "kept_under": "orders"}
+    assert as_json(cluster, "backup", "delete", "--topic", "kept") == {"topic": "kept", "deleted": False,
+                                                                       "state": "kept", "kept_under": "orders"}
     assert "no deleted topic" in outcome(cluster, "backup", "delete", "--topic", "kept")[1]
     wait_backed_up(cluster)
     assert [t["name"] for t in as_json(cluster, "backup", "status")["deleted_topics"]] == ["orders"]

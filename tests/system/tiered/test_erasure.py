@@ -1,0 +1,76 @@
+"""The records of a kept topic are erased from the store, and "deleted" is true (docs/restoring-a-topic.md)."""
+
+import pathlib
+
+import pytest
+from cluster import wait_for
+from tiered.test_backup import as_json, outcome, read, store_of, wait_backed_up
+from tiered.test_backup_secrets import is_stored, wait_erased
+from tiered.test_restore_again import hide_records, put_back
+from tiered.test_restore_clients import topic_id
+from tiered.test_restore_operations import GOOD, wait_downloading, with_bad_record
+from tiered.test_restore_points import now
+from tiered.test_take_back import BACK, wait_done
+
+DELETE = "backup", "delete", "--topic"
+
+
+def check_good_records_have_a_backup(cluster):
+    assert as_json(cluster, "backup", "verify", *store_of(cluster))["ok"]
+    cluster.moldau("topics", "restore", "orders", "--at", now(), "--as", "copy")
+    assert read(cluster, "copy") == GOOD
+
+
+def test_one_command_erases_them_and_says_which_points_go(tiered):
+    cluster, right, _ = with_bad_record(tiered)
+    earlier = as_json(cluster, "backup", "points", "--topic", "orders")["points"]
+    exchanged_ms = as_json(cluster, *BACK, "--at", right)["operation"]["ended_ms"]
+    status, said = outcome(cluster, *DELETE, "kept", "--erase")
+    assert status == 1 and "delete it first" in said
+    cluster.moldau("topics", "delete", "kept")
+    wait_backed_up(cluster)
+
+    preview = as_json(cluster, *DELETE, "kept", "--erase", "--dry-run")
+    (lost,) = preview["lost_points"]
+    assert (lost["topic"], lost["first_ms"]) == ("orders", earlier[0]["time_ms"]) and lost["points"] >= len(earlier)
+    assert earlier[-1]["time_ms"] <= lost["last_ms"] < exchanged_ms + 5000
+    assert lost["last_ms"] < as_json(cluster, "backup", "points")["points"][-1]["time_ms"]
+    wait_backed_up(cluster)
+    assert not preview["deleted"] and is_stored(cluster, b"bad payload")
+
+    assert as_json(cluster, *DELETE, "kept", "--erase", "--yes")["deleted"] and not is_stored(cluster, b"bad payload")
+    check_good_records_have_a_backup(cluster)
+
+
+@pytest.mark.parametrize("first, second", [("kept", "orders"), ("orders", "kept")])
+def test_without_the_option_it_takes_both_names_in_either_order(tiered, first, second):
+    cluster, right, _ = with_bad_record(tiered)
+    cluster.moldau(*BACK, "--at", right)
+    cluster.moldau("topics", "delete", "kept")
+    assert as_json(cluster, *DELETE, first) == {"topic": first, "deleted": False, "state": "kept", "kept_under": second}
+    wait_backed_up(cluster)
+    assert is_stored(cluster, b"bad payload")
+    if as_json(cluster, *DELETE, second)["deleted"]:
+        assert not is_stored(cluster, b"bad payload")
+    wait_erased(cluster, b"bad payload")
+
+
+def test_an_erasure_waits_for_the_first_point_of_the_restored_topic(tiered):
+    cluster, right, _ = with_bad_record(tiered)
+    hidden = {}
+    hide_records(cluster, hidden)
+    cluster.moldau(*BACK, "--at", right, "--no-wait")
+    wait_downloading(cluster, "orders")
+    blocker = pathlib.Path(next(iter(hidden))).parents[2] / topic_id(cluster, "kept").hex()
+    blocker.touch()  # in the place of the restored topic's directory, so its uploads fail
+    put_back(hidden)
+    wait_done(cluster)
+    cluster.moldau("topics", "delete", "kept")
+
+    done = cluster.moldau(*DELETE, "kept", "--erase", "--yes", "--timeout", "5", check=False)
+    assert done.returncode == 1 and "not erased yet" in done.stdout and is_stored(cluster, b"bad payload")
+    assert as_json(cluster, "backup", "status")["pending_erasures"] == ["kept"]
+    blocker.unlink()
+    wait_erased(cluster, b"bad payload")
+    wait_for("its end", lambda: as_json(cluster, "backup", "status")["pending_erasures"] == [])
+    check_good_records_have_a_backup(cluster)

@@ -1,0 +1,167 @@
+"""What clients notice that keep running through a restore (docs/restoring-a-topic.md)."""
+
+import subprocess
+import sys
+
+from authorization_table import batch
+from client_bugs import CRASHING_VERSION, environment_with
+from cluster import wait_for
+from confluent_kafka import Consumer
+from health import codes, wait_for_problem, wait_until_gone
+from kafka_schema import Connection
+from logins import librdkafka
+from sharewire import Member as ShareMember
+from tiered.test_backup import as_json, committed, produce
+from tiered.test_restore_again import hide_records, put_back
+from tiered.test_restore_operations import wait_downloading, with_bad_record
+from tiered.test_restore_points import differences, set_share_start
+from tiered.test_take_back import BACK, UNKNOWN_MEMBER_ID, UNKNOWN_TOPIC_ID, values, wait_done
+
+LINE_PRODUCER = """
+import sys
+from confluent_kafka import Producer
+producer = Producer(%r)
+for line in sys.stdin:
+    for _ in range(5):
+        producer.list_topics("orders", 30), producer.list_topics(timeout=30)
+    producer.produce("orders", line.strip(), partition=0)
+    print(producer.flush(60), flush=True)
+"""
+
+
+def describe(connection, topic):
+    return connection.call("Metadata", 12, topics=[{"name": topic}])["topics"][0]
+
+
+def topic_id(cluster, topic):
+    with Connection(cluster.bootstrap) as connection:
+        return describe(connection, topic)["topic_id"]
+
+
+def connect(cluster, client_id, software, version):
+    connection = Connection(cluster.bootstrap, client_id=client_id)
+    connection.call("ApiVersions", 3, client_software_name=software, client_software_version=version)
+    return connection
+
+
+def send(connection, to_id):
+    data = [{"topic_id": to_id, "partition_data": [{"index": 0, "records": batch(b"sent")}]}]
+    response = connection.call("Produce", 13, acks=-1, timeout_ms=10000, topic_data=data)
+    return response["responses"][0]["partition_responses"][0]["error_code"]
+
+
+def commit_as_no_member(connection, offset):
+    topics = [{"name": "orders", "partitions": [{"partition_index": 0, "committed_offset": offset}]}]
+    return connection.call("OffsetCommit", 2, group_id="app", topics=topics)["topics"][0]["partitions"][0]["error_code"]
+
+
+def fetch_position(connection):
+    response = connection.call("OffsetFetch", 5, group_id="app", topics=[{"name": "orders", "partition_indexes": [0]}])
+    return response["topics"][0]["partitions"][0]["committed_offset"]
+
+
+def test_groups_read_their_other_topics_while_one_is_downloaded(tiered):
+    cluster, _, _ = with_bad_record(tiered)
+    cluster.create_topic("payments")
+    produce(cluster, "payments", [b"paid"])
+    committed(cluster, "orders", 2)
+    cluster.moldau("topics", "delete", "orders")
+    wait_for("its last point", lambda: not as_json(cluster, "backup", "status")["deleted_topics"][0]["awaits_point"], 60)
+    hidden, seen = {}, {"app": [], "newcomer": []}
+    hide_records(cluster, hidden)
+    cluster.moldau("topics", "restore", "orders", "--no-wait")
+    wait_downloading(cluster, "orders")
+    settings = {**librdkafka(cluster.bootstrap), "auto.offset.reset": "earliest"}
+    consumers = {group: Consumer({**settings, "group.id": group}) for group in seen}
+    for consumer in consumers.values():
+        consumer.subscribe(["orders", "payments"])
+
+    def have_read(value):
+        for group, consumer in consumers.items():
+            seen[group] += [message.value() for message in consumer.consume(10, 0.1) if not message.error()]
+        return all(value in got for got in seen.values())
+
+    wait_for("the other topic", lambda: have_read(b"paid"), 60)
+    put_back(hidden)
+    wait_done(cluster)
+    wait_for("the restored topic", lambda: have_read(b"bad payload"), 60)
+    for consumer in consumers.values():
+        consumer.close()
+    assert seen == {"app": [b"paid", b"bad payload"], "newcomer": [b"paid", b"payload", b"payload", b"bad payload"]}
+
+
+def test_the_preview_names_the_clients_and_health_those_that_do_not_recover(tiered):
+    cluster, right, _ = with_bad_record(tiered)
+    former = topic_id(cluster, "orders")
+    with connect(cluster, "billing", "apache-kafka-java", "4.1.0") as java:
+        with connect(cluster, "shipping", "kgo", "1.22.3") as franz:
+            assert send(java, former) == send(franz, former) == 0
+            preview = cluster.moldau(*BACK, "--at", right, "--dry-run").stdout
+            assert all(word in preview for word in ("billing", "apache-kafka-java 4.1.0", "127.0.0.1", "franz-go"))
+            result = as_json(cluster, *BACK, "--at", right)
+            writers = {client["client_id"] for client in result["clients"] if client["writes"]}
+            assert writers == {"billing", "shipping"} and "clients_fail" in differences(result)
+            assert send(java, former) == UNKNOWN_TOPIC_ID and "client_on_kept_topic" not in codes(cluster)
+            assert send(franz, former) == UNKNOWN_TOPIC_ID
+            assert "shipping at 127.0.0.1 (kgo 1.22.3)" in wait_for_problem(cluster, "client_on_kept_topic")["message"]
+        wait_until_gone(cluster, "client_on_kept_topic")
+        wait_for("a lasting refusal", lambda: send(java, former) and "client_on_kept_topic" in codes(cluster), 60)
+    wait_until_gone(cluster, "client_on_kept_topic")
+
+
+def test_readers_that_have_the_former_id_are_sent_to_the_metadata(tiered):
+    cluster, right, _ = with_bad_record(tiered)
+    set_share_start(cluster, "orders", 0)
+    member = ShareMember(lambda: [cluster.bootstrap], "queue", "a", "orders")
+    assert list(member.fetch(1)) == [0]
+
+    def fetch(connection, topic):
+        partition = {"current_leader_epoch": topic["partitions"][0]["leader_epoch"], "partition_max_bytes": 1000}
+        response = connection.call("Fetch", 16, topics=[{"topic_id": topic["topic_id"], "partitions": [partition]}])
+        return response["responses"][0]["partitions"][0]["error_code"]
+
+    with Connection(cluster.bootstrap) as connection:
+        former = describe(connection, "orders")
+        clients = as_json(cluster, *BACK, "--at", right)["clients"]
+        assert "test" in [client["client_id"] for client in clients if client["reads"]]
+        assert fetch(connection, former) == UNKNOWN_TOPIC_ID
+        wait_for("a fetch by the new name", lambda: fetch(connection, describe(connection, "kept")) == 0)
+    assert member.call("ShareFetch", [], max_wait_ms=100, max_records=10)["error_code"] == UNKNOWN_TOPIC_ID
+
+
+def test_no_position_from_before_the_exchange_is_committed_after_it(tiered):
+    cluster, right, _ = with_bad_record(tiered)
+    with Connection(cluster.bootstrap) as consumer, Connection(cluster.bootstrap) as administrator:
+        assert fetch_position(consumer) == 3 and commit_as_no_member(administrator, 3) == 0
+        cluster.moldau(*BACK, "--at", right)
+        assert commit_as_no_member(consumer, 3) == UNKNOWN_MEMBER_ID
+        topics = [{"name": "orders", "partitions": [{"partition_index": 0, "committed_offset": 3}]}]
+        response = consumer.call("TxnOffsetCommit", 3, transactional_id="shop", group_id="app", topics=topics)
+        assert response["topics"][0]["partitions"][0]["error_code"] == UNKNOWN_MEMBER_ID
+        with Connection(cluster.bootstrap) as removed_member:
+            removed_member.call("Heartbeat", 1, group_id="app", generation_id=1, member_id="removed")
+            assert commit_as_no_member(removed_member, 3) == UNKNOWN_MEMBER_ID
+        assert committed(cluster, "orders") == 1
+        assert commit_as_no_member(administrator, 0) == 0
+        assert fetch_position(consumer) == 0 and commit_as_no_member(consumer, 2) == 0
+
+
+def test_a_librdkafka_that_would_crash_on_the_new_id_first_gets_none(tiered):
+    environment = environment_with(CRASHING_VERSION) | {"MALLOC_PERTURB_": "85",
+                                                        "GLIBC_TUNABLES": "glibc.malloc.tcache_count=0"}
+    cluster, right, _ = with_bad_record(tiered)
+    with subprocess.Popen([sys.executable, "-c", LINE_PRODUCER % librdkafka(cluster.bootstrap)], env=environment,
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as producer:
+        print("before", file=producer.stdin, flush=True)
+        assert producer.stdout.readline() == "0\n"
+        cluster.moldau(*BACK, "--at", right)
+        assert producer.communicate("after\n", 120)[0] == "0\n" and producer.returncode == 0
+    assert values(cluster, "orders") == [b"payload", b"payload", b"after"]
+
+    restored = topic_id(cluster, "orders")
+    for software, version, would_crash in (("librdkafka", "2.3.0", False), ("librdkafka", "v2.4.0", True),
+                                           ("confluent-kafka-python", "2.8.0-rdkafka-2.10.0", False),
+                                           ("confluent-kafka-go", "2.8.0", True), ("apache-kafka-java", "2.8.0", False)):
+        with connect(cluster, "test", software, version) as connection:
+            ids = [describe(connection, "orders")["topic_id"] for _ in range(2)]
+        assert ids == [bytes(16) if would_crash else restored, restored], (software, version)
