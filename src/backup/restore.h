@@ -43,7 +43,7 @@ struct backup_restore {			/* zero but for these first members */
 	uint32_t differences_n;
 	struct backup_difference *obstacles;	/* to a take-back that is not forced */
 	uint32_t obstacles_n;
-	struct restore_report_client *clients;	/* of the topic that is taken back, in the source's arena; NULL: not asked */
+	struct restore_report_client *clients;	/* of a take-back, in the source's arena; NULL: not asked */
 	int32_t clients_n;
 	bool has_more_clients;
 	bool has_unguarded_broker;	/* of a release without BACKUP-21 */

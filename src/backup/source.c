@@ -450,7 +450,8 @@ bool backup_is_erased(struct backup_source *s, const struct uuid *topic_id, bool
 	return true;
 }
 
-static bool decrypt_with_any_key(const struct backup_port *port, const char *key, struct bytes sealed, struct buf *plain)
+static bool decrypt_with_any_key(const struct backup_port *port, const char *key, struct bytes sealed,
+				 struct buf *plain)
 {
 	if (backup_decrypt(port->crypto, str_of(key), sealed, plain))
 		return true;
@@ -478,8 +479,9 @@ bool backup_decrypt_users(struct backup_source *s, const char *key, struct backu
 	buf_release(&plain);
 	if (!ok)
 		return backup_fail(s,
-				   "Give the original's key, or none to do without the users. `moldau hosts rotate` keeps "
-				   "earlier keys as DIR/backup.key.1 and so on; add --config DIR/store.conf to try those.",
+				   "Give the original's key, or none to do without the users. `moldau hosts rotate` "
+				   "keeps earlier keys as DIR/backup.key.1 and so on; add --config DIR/store.conf to "
+				   "try those.",
 				   "backup.secrets.key is not the key of this backup");
 	return true;
 }

@@ -110,7 +110,8 @@ static const char *describe_use(const struct restore_report_client *c)
 
 void restore_print_clients(const struct restore_report *r, FILE *to)
 {
-	struct cli_table *table = cli_table_new(5, (const char *const[]){ "CLIENT", "ADDRESS", "SOFTWARE", "USER", "USE" });
+	struct cli_table *table =
+		cli_table_new(5, (const char *const[]){ "CLIENT", "ADDRESS", "SOFTWARE", "USER", "USE" });
 
 	for (const struct restore_report_client *c = r->clients; c < array_end(r->clients, r->clients_n); c++) {
 		const struct str cells[] = { c->client_id, c->address, c->software, c->principal };

@@ -407,7 +407,8 @@ int clusters_verify_backup(const struct clusters_command *cmd)
 	int status = find_backup(cmd, cmd->name, &backup);
 
 	if (status == CLI_OK)
-		status = read_contents(cmd, record_text(backup, "backupId"), cli_time(cmd->cli, "at", 0), true, &result);
+		status = read_contents(cmd, record_text(backup, "backupId"), cli_time(cmd->cli, "at", 0), true,
+				       &result);
 	if (status == CLI_OK)
 		status = report_verification(cmd, result);
 	json_decref(result);

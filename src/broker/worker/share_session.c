@@ -17,11 +17,11 @@
 static void note_topics(const struct req *q, const struct share_fetch_request *fetch)
 {
 	struct image_topic topic;
+	const struct partition_outcome outcome = { .slot = PART_SLOT_NONE, .topic_id = &topic.id };
 
 	for (int32_t i = 0; i < fetch->topics_n && q->w->im; i++)
 		if (image_topic_by_id(q->w->im, &fetch->topics[i].topic_id, &topic))
-			traffic_count_read(q, &(struct partition_outcome){ .slot = PART_SLOT_NONE, .topic_id = &topic.id },
-					   q->start_us);
+			traffic_count_read(q, &outcome, q->start_us);
 }
 
 void share_session_remember(struct req *q)

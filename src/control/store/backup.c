@@ -378,8 +378,8 @@ static void report_logins(json_t *records)
 		else if (table == STORE_SECRETS && secret_get_user_name(record)[0])
 			print_login("user", secret_get_user_name(record), "");
 	}
-	fputs("These can log in now, with their secrets of that time. If you have revoked or changed one since, do that "
-	      "again.\n",
+	fputs("These can log in now, with their secrets of that time. If you have revoked or changed one since, "
+	      "do that again.\n",
 	      stderr);
 }
 

@@ -1,5 +1,5 @@
 /* erasure.c - see take_back.h. The operator erases the kept topic from the store, while brokers fail. */
-#include "base/assert.h"
+#include "meta/backups.h"
 #include "take_back.h"
 #include "wire/kafka_error.h"
 
@@ -13,7 +13,9 @@ static bool parse_key(const struct sim_object *object, struct tier_key *ret)
 {
 	struct uuid backup_id;
 
-	return tier_key_parse_cluster(object->key, &backup_id) && backup_key_parse(&backup_id, str_of(object->key), ret);
+	if (!tier_key_parse_cluster(object->key, &backup_id))
+		return false;
+	return backup_key_parse(&backup_id, str_of(object->key), ret);
 }
 
 static bool is_of_kept_topic(const struct sim_object *object)

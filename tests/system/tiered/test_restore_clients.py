@@ -66,7 +66,8 @@ def test_groups_read_their_other_topics_while_one_is_downloaded(tiered):
     produce(cluster, "payments", [b"paid"])
     committed(cluster, "orders", 2)
     cluster.moldau("topics", "delete", "orders")
-    wait_for("its last point", lambda: not as_json(cluster, "backup", "status")["deleted_topics"][0]["awaits_point"], 60)
+    wait_for("its last point",
+             lambda: not as_json(cluster, "backup", "status")["deleted_topics"][0]["awaits_point"], 60)
     hidden, seen = {}, {"app": [], "newcomer": []}
     hide_records(cluster, hidden)
     cluster.moldau("topics", "restore", "orders", "--no-wait")
@@ -161,7 +162,8 @@ def test_a_librdkafka_that_would_crash_on_the_new_id_first_gets_none(tiered):
     restored = topic_id(cluster, "orders")
     for software, version, would_crash in (("librdkafka", "2.3.0", False), ("librdkafka", "v2.4.0", True),
                                            ("confluent-kafka-python", "2.8.0-rdkafka-2.10.0", False),
-                                           ("confluent-kafka-go", "2.8.0", True), ("apache-kafka-java", "2.8.0", False)):
+                                           ("confluent-kafka-go", "2.8.0", True),
+                                           ("apache-kafka-java", "2.8.0", False)):
         with connect(cluster, "test", software, version) as connection:
             ids = [describe(connection, "orders")["topic_id"] for _ in range(2)]
         assert ids == [bytes(16) if would_crash else restored, restored], (software, version)
