@@ -23,7 +23,7 @@ include tests/unit/store.mk
 include tests/unit/lake.mk
 include tests/system/local.mk
 include tests/fresh/local.mk
-EXTRA_DIST += tests/upgrade
+EXTRA_DIST += tests/upgrade tests/drill
 include tests/interop/local.mk
 include tests/scenario/local.mk
 include tests/jepsen/local.mk

@@ -1,0 +1,9 @@
+module moldau.tests/drill
+
+go 1.24
+
+require (
+	github.com/IBM/sarama v1.61.1
+	github.com/twmb/franz-go v1.22.3
+	github.com/xdg-go/scram v1.1.2
+)
