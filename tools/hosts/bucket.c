@@ -166,7 +166,8 @@ const char *bucket_try(const char *file)
 
 static const char *try_credentials(const struct directory *d, const char *credentials)
 {
-	const char *key_file = directory_absolute_file(d, "." BUCKET_CREDENTIALS), *file = directory_file(d, "." STORE_CONF);
+	const char *key_file = directory_absolute_file(d, "." BUCKET_CREDENTIALS),
+		   *file = directory_file(d, "." STORE_CONF);
 	const char *text = hosts_read(directory_file(d, STORE_CONF));
 
 	for (size_t i = 0; i < OPTIONS_N; i++) {

@@ -225,8 +225,9 @@ static void share_edit(struct merge *m, const char *path, const struct versions 
 	if (is_unanimous)
 		take_setting(m, path, file, name, "all other hosts");
 	else if (record_settings_include(name))
-		report_conflict(m, name, hosts_format("the other hosts have various values of %s, and %s has none of them",
-						      name, path));
+		report_conflict(
+			m, name,
+			hosts_format("the other hosts have various values of %s, and %s has none of them", name, path));
 }
 
 static void share_edits(struct merge *m, const struct inventory_host *absent)

@@ -1,5 +1,5 @@
 /*
- * edits.h - brings what was edited on the hosts into the directory, so that a host that replaces one of them has it too.
+ * edits.h - brings what was edited on the hosts into the directory, so that their successors have it too.
  *
  * An edit is a difference between a host's file and that of its last archive. It conflicts if the directory has since
  * given the same setting, or the same other file, a third value.

@@ -257,7 +257,8 @@ static void report_result(const struct pull *p)
 		if (!p->survey->hosts[i].files && inventory_find_address(p->d.inventory, p->survey->hosts[i].address))
 			silent = hosts_enumerate(silent, p->survey->hosts[i].address);
 	if (silent)
-		hosts_say(p->d.cli, "%s has all that the hosts have, except %s, which sent no files.", p->d.path, silent);
+		hosts_say(p->d.cli, "%s has all that the hosts have, except %s, which sent no files.", p->d.path,
+			  silent);
 	else
 		hosts_say(p->d.cli, "%s has all that the hosts have.", p->d.path);
 }

@@ -123,10 +123,11 @@ static void read_hosts(const struct directory *d)
 {
 	struct survey *survey = hosts_alloc(sizeof *survey);
 	struct hosts_names overwritten = { 0 };
+	const char *scratch = directory_make_scratch(d);
 	bool has_0_7 = false;
 
 	for (int i = 0; i < d->inventory->n; i++)
-		has_0_7 |= survey_ask(d->cli, survey, d->inventory->hosts[i].address, directory_make_scratch(d))->is_of_0_7;
+		has_0_7 |= survey_ask(d->cli, survey, d->inventory->hosts[i].address, scratch)->is_of_0_7;
 	/* The first host refuses the archive of such a directory, and says what to do. */
 	if (!survey_is_covered_by(survey, d->inventory))
 		return;

@@ -79,6 +79,10 @@ def test_neither_a_repeated_command_nor_the_role_spreads_a_wrong_change():
     assert settings(hosts) == before
     assert "fails the check of a record" in playbook(hosts, "site.yml", "moldau_wait_seconds=10", succeeds=False)
     assert settings(hosts) == before
+    # A host that has the fault already has nothing to go back to.
+    hosts[0].install("shop/host-1.tar")
+    assert "takes no record, while another one does" in fails("apply", "--timeout", "10")
+    assert settings(hosts)[1:] == before[1:]
     apply("--unset", "message.max.bytes")
     world.check_logs()
 

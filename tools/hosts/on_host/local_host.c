@@ -297,7 +297,8 @@ static const char *await_founding(const struct local_host *host, bool has_quorum
 	if (!absent)
 		return NULL;
 	/* A daemon that cannot start, as when its port is taken, ends at once. That must not pass for success. */
-	while (hosts_now_ms() - wait.start_ms < CHECK_MS || (host->self->has_quorum_node && service_pid(SERVICE_QUORUM) == 0))
+	while (hosts_now_ms() - wait.start_ms < CHECK_MS ||
+	       (host->self->has_quorum_node && service_pid(SERVICE_QUORUM) == 0))
 		continue_wait(host, &wait, SERVICE_BROKER, "the daemons have started");
 	check_services_run(host, SERVICE_BROKER);
 	if (local_host_has_data(HOSTS_ETC, SERVICE_BROKER))

@@ -44,6 +44,7 @@ struct application {
 	struct target targets[INVENTORY_HOSTS_MAX];
 	int n;
 	bool has_quorum;		/* when the command began */
+	int failing_node;		/* a changed host that takes no record; 0: there is none */
 	struct hosts_names overwritten;
 	const char *install_options;
 };
@@ -72,7 +73,8 @@ static void read_hosts(struct application *a)
 	for (int i = 0; i < d->inventory->n; i++) {
 		const struct inventory_host *host = &d->inventory->hosts[i];
 		bool is_target = is_selected(d, host);
-		const struct surveyed_host *found = survey_ask(d->cli, a->survey, host->address, directory_make_scratch(d));
+		const struct surveyed_host *found =
+			survey_ask(d->cli, a->survey, host->address, directory_make_scratch(d));
 
 		a->has_quorum |= found->has_quorum;
 		if (is_target)
@@ -85,12 +87,14 @@ static void check_hosts_match(const struct application *a)
 	const struct directory *d = &a->d;
 
 	if (a->survey->newest && strcmp(a->survey->newest->id, d->inventory->id) != 0)
-		hosts_fail(CLI_FAILED, "the hosts belong to a cluster that another \"moldau hosts init\" has made", NULL,
+		hosts_fail(CLI_FAILED, "the hosts belong to a cluster that another \"moldau hosts init\" has made",
+			   NULL,
 			   "\"moldau hosts pull\" makes its directory. Or see \"Starting over\" in moldau-hosts(1).");
 	if (!survey_is_covered_by(a->survey, d->inventory))
 		hosts_fail(CLI_FAILED, "this directory lacks changes that were made from another copy of it",
 			   "No host was changed.",
-			   hosts_format("Run \"moldau hosts pull %s\", and make your change again.", hosts_quote(d->path)));
+			   hosts_format("Run \"moldau hosts pull %s\", and make your change again.",
+					hosts_quote(d->path)));
 	for (const struct target *t = a->targets; t < a->targets + a->n; t++)
 		if (!t->found->files && !t->found->is_empty)
 			hosts_fail(CLI_FAILED,
@@ -104,7 +108,8 @@ static void require_login(const struct directory *d, const char *entries)
 {
 	if (!administrator_choose_login(d, entries).name)
 		hosts_fail(CLI_FAILED, "the hosts cannot be checked without the administrator's present password", NULL,
-			   hosts_format("Copy the newest " DIRECTORY_ADMIN " to %s, or run: moldau hosts reset-admin %s",
+			   hosts_format("Copy the newest " DIRECTORY_ADMIN
+					" to %s, or run: moldau hosts reset-admin %s",
 					d->path, hosts_quote(d->path)));
 }
 
@@ -140,7 +145,8 @@ static struct directory copy_directory(const struct directory *d, const char *na
 	hosts_make_directory(copy.path);
 	for (size_t i = 0; i < sizeof files / sizeof *files; i++)
 		if (fs_exists(directory_file(d, files[i])))
-			hosts_write_bytes(directory_file(&copy, files[i]), hosts_read_bytes(directory_file(d, files[i])));
+			hosts_write_bytes(directory_file(&copy, files[i]),
+					  hosts_read_bytes(directory_file(d, files[i])));
 	for (int i = 0; i < d->inventory->n; i++)
 		hosts_copy_files(directory_of_host(d, &d->inventory->hosts[i]),
 				 directory_of_host(&copy, &d->inventory->hosts[i]));
@@ -198,10 +204,12 @@ static json_t *try_archive(const struct application *a, const struct target *t)
 	} else {
 		command = hosts_format("%s --provisional%s", command, a->install_options);
 	}
-	if (!remote_capture(a->d.cli, t->host->address, command, directory_archive(&a->d, t->host), &output, &messages)) {
+	if (!remote_capture(a->d.cli, t->host->address, command, directory_archive(&a->d, t->host), &output,
+			    &messages)) {
 		hosts_show_lines(messages);
-		hosts_fail(CLI_FAILED, hosts_format("host %d refuses its archive, so no host was changed", t->host->node),
-			   NULL, "Correct what it says above, and run this command again.");
+		hosts_fail(CLI_FAILED,
+			   hosts_format("host %d refuses its archive, so no host was changed", t->host->node), NULL,
+			   "Correct what it says above, and run this command again.");
 	}
 	for (struct str rest = str_of(messages); rest.len > 0;) {
 		struct str line = str_next_field(&rest, '\n');
@@ -225,9 +233,11 @@ static const char *show_plan(const struct application *a, const struct target *t
 	if (t->found->has_new_programs)
 		hosts_say(c, "  Would restart with its new programs.");
 	json_t *settings = json_object_get(tried, "settings");
-	bool changes = t->found->is_empty || needs_full_restart(a, t) || json_is_true(json_object_get(tried, "changed"));
-	json_t *plan = json_pack("{s:i, s:b, s:b, s:o}", "node", t->host->node, "changed", changes, "new_programs",
-				 t->found->has_new_programs, "settings", settings ? json_incref(settings) : json_array());
+	bool changes =
+		t->found->is_empty || needs_full_restart(a, t) || json_is_true(json_object_get(tried, "changed"));
+	json_t *plan =
+		json_pack("{s:i, s:b, s:b, s:o}", "node", t->host->node, "changed", changes, "new_programs",
+			  t->found->has_new_programs, "settings", settings ? json_incref(settings) : json_array());
 
 	json_decref(tried);
 	return hosts_dump_json(plan);
@@ -248,7 +258,18 @@ static enum urgency find_urgency(const struct directory *d, const struct target 
 	return URGENCY_NONE;
 }
 
-static void change_host(const struct application *a, struct target *t, const char *done)
+/* A change that has not made one host work goes only to hosts that fail too, since it may be what broke that one. */
+static void protect_working_host(const struct application *a, const struct target *t)
+{
+	if (a->failing_node == 0 || !t->found->is_ready || !rollout_check_host(&a->d, t->host, CHECK_RECORD))
+		return;
+	if (!rollout_check_host(&a->d, inventory_find_node(a->d.inventory, a->failing_node), CHECK_RECORD))
+		hosts_fail(CLI_FAILED, hosts_format("the change has stopped at host %d", a->failing_node),
+			   "That host takes no record, while another one does.",
+			   "Repair it first. To go on without it, name each other host with --host.");
+}
+
+static void change_host(struct application *a, struct target *t, const char *done)
 {
 	const struct rollout_change change = {
 		.installs = true,
@@ -257,22 +278,24 @@ static void change_host(const struct application *a, struct target *t, const cha
 		.options = a->install_options,
 	};
 
+	protect_working_host(a, t);
 	hosts_say(a->d.cli, "Changing host %d.", t->host->node);
 	/* A host that does not serve keeps the new files even if it fails, so the directory must keep them too. */
 	if (!t->found->is_ready)
 		hosts_on_failure(NULL);
 	bool works = rollout_change_host(&a->d, t->host, &change, &t->passed);
 
-	/* A new host in a cluster that serves is checked before any other host is touched. */
-	if (works && t->passed == 0 && a->has_quorum) {
-		t->passed = CHECK_LOGIN | CHECK_RECORD;
-		works = rollout_check_host(&a->d, t->host, t->passed);
-	}
 	if (!works)
 		hosts_fail(CLI_FAILED, hosts_format("the change has stopped at host %d", t->host->node),
 			   done ? hosts_format("These hosts have it: %s.", done) : "No other host was changed.",
 			   "Correct what is said above, and run \"moldau hosts apply\" again.");
 	hosts_on_failure(NULL);
+	if (!a->has_quorum || (t->passed & CHECK_RECORD))
+		return;
+	if (rollout_check_host(&a->d, t->host, CHECK_RECORD))
+		t->passed |= CHECK_RECORD;
+	else
+		a->failing_node = t->host->node;
 }
 
 static void change_hosts(struct application *a)
@@ -302,7 +325,7 @@ static void check_result(const struct application *a)
 	if (is_whole)
 		hosts_say(d->cli, "All %d hosts are up to date, and the cluster is healthy.", a->n);
 	else
-		hosts_say(d->cli, "The named hosts are up to date. Run the command again without --host for the others.");
+		hosts_say(d->cli, "The named hosts are up to date. For the others, leave out --host.");
 	if (a->targets[a->n - 1].found->has_new_programs)
 		hosts_say(d->cli, "When you no longer need the way back, run: moldau upgrade finalize --profile %s",
 			  d->inventory->profile);
@@ -331,7 +354,7 @@ int apply_directory(const struct directory *d)
 	read_hosts(&a);
 	check_hosts_match(&a);
 	if (lacks_lease && a.has_quorum)
-		hosts_warn("this machine does not reach the quorum, so make sure that nobody else changes the hosts now");
+		hosts_warn("this machine does not reach the quorum, so let nobody else change the hosts now");
 	if (is_dry_run) {
 		a.d = copy_directory(d, "dry-run");
 	} else {

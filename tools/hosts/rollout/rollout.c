@@ -28,8 +28,9 @@ bool rollout_take_lease(const struct directory *d)
 	char machine[HOST_NAME_MAX + 1] = "";
 
 	(void)gethostname(machine, sizeof machine - 1);
-	return lease_take(d->cli, &access, LEASE_ROLLOUT,
-			  hosts_format("\"moldau hosts %s\" on %s, process %d", d->cli->args[0], machine, (int)getpid()));
+	return lease_take(
+		d->cli, &access, LEASE_ROLLOUT,
+		hosts_format("\"moldau hosts %s\" on %s, process %d", d->cli->args[0], machine, (int)getpid()));
 }
 
 /* ---- the checks ---- */
@@ -72,7 +73,8 @@ static const char *await_check(const struct step *step, unsigned check, int64_t 
 
 	while ((failure = try_check(step, check)) != NULL && hosts_now_ms() < deadline_ms) {
 		if (hosts_now_ms() - told_ms >= PROGRESS_MS) {
-			printable_line(stderr, "still checking host %d: %s", step->client.host->node, name_check(check));
+			printable_line(stderr, "still checking host %d: %s", step->client.host->node,
+				       name_check(check));
 			told_ms = hosts_now_ms();
 		}
 		usleep(PAUSE_US);
@@ -124,7 +126,8 @@ static unsigned check_before(struct step *step)
 {
 	unsigned passed = 0;
 
-	if (!bucket_is_configured(hosts_path(step->found->files, HOSTS_BROKER_CONF)) || passes_before(step, CHECK_BUCKET))
+	if (!bucket_is_configured(hosts_path(step->found->files, HOSTS_BROKER_CONF)) ||
+	    passes_before(step, CHECK_BUCKET))
 		passed |= CHECK_BUCKET;
 	if (!step->client.login.name || !passes_before(step, CHECK_LOGIN))
 		return passed;
@@ -216,7 +219,7 @@ bool rollout_change_host(const struct directory *d, const struct inventory_host 
 	unsigned checks = 0;
 
 	/* A host without a quorum may need the other hosts' archives to serve, so the caller checks it later. */
-	if (step.found->has_quorum)
+	if (step.found->has_quorum || step.found->is_ready)
 		checks = check_before(&step);
 	if (step.found->has_quorum && change->needs_login)
 		checks |= CHECK_LOGIN;

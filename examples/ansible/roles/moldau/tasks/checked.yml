@@ -4,6 +4,7 @@
     argv: "{{ moldau_check + ['--host', moldau_address, '--timeout', '3'] }}"
   delegate_to: localhost
   become: false
+  throttle: 1
   register: moldau_before
   changed_when: false
   failed_when: false
@@ -34,6 +35,7 @@
         argv: "{{ moldau_check + ['--host', moldau_address, '--timeout', moldau_wait_seconds | string] }}"
       delegate_to: localhost
       become: false
+      throttle: 1
       changed_when: false
       when:
         - not ansible_check_mode
