@@ -39,7 +39,8 @@ static int read_settings(const struct cli *c, struct conf *conf, struct store_se
 
 	for (uint32_t i = 0; err >= 0 && i < list.n; i++) {
 		if (strncmp(list.v[i].name, PREFIX, strlen(PREFIX)) != 0 &&
-		    strcmp(list.v[i].name, "backup.secrets.key") != 0)
+		    strcmp(list.v[i].name, "backup.secrets.key") != 0 &&
+		    strcmp(list.v[i].name, "backup.secrets.key.file") != 0)
 			continue;
 		err = conf_set(conf, str_of(list.v[i].name), str_of(list.v[i].value), why);
 		if (err == CONF_IGNORED)
