@@ -140,6 +140,22 @@ bool proc_has_waiting_thread(int pid)
 	return waits;
 }
 
+uint64_t proc_cpu_wait_us(int pid)
+{
+	char path[40] = "/proc/thread-self/schedstat", text[96] = "", *second = text;
+
+	if (pid != 0)
+		snprintf(path, sizeof path, "/proc/%d/schedstat", pid);
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+	if (fd < 0)
+		return 0;
+	if (read(fd, text, sizeof text - 1) > 0)
+		(void)strtoull(text, &second, 10);
+	close(fd);
+	return strtoull(second, NULL, 10) / 1000;
+}
+
 void proc_notify(const char *state)
 {
 	const char *path = getenv("NOTIFY_SOCKET");

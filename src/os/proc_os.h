@@ -5,6 +5,7 @@
 #define OS_PROC_OS_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "base/err.h"
 
@@ -25,6 +26,8 @@ char proc_state(int pid);
 bool proc_waits(int pid);
 /* The same of any of its threads. */
 bool proc_has_waiting_thread(int pid);
+/* How long its first thread has waited for a CPU; with pid 0, the calling thread. 0: the kernel does not say. */
+uint64_t proc_cpu_wait_us(int pid);
 
 /* The process number into a file, for init scripts; NULL path: nothing. OK, or E_IO (errno says why). */
 int proc_write_pid(const char *path);

@@ -382,6 +382,9 @@ static bool tick(struct keeper *k)
 		seen[i].waits = k->pid[i] > 0 && now > seen[i].beat_ms + k->policy.hang_ms / 2 &&
 				(k->policy.child[i].proc == PROC_STORAGE ? proc_has_waiting_thread(k->pid[i]) :
 									   proc_waits(k->pid[i]));
+		seen[i].cpu_wait_ms = 0;
+		if (k->pid[i] > 0 && now > seen[i].beat_ms + k->policy.hang_ms / 2)
+			seen[i].cpu_wait_ms = proc_cpu_wait_us(k->pid[i]) / 1000;
 		all &= seen[i].ready;
 	}
 	stalls_tick(&k->stalls, now, QUIET_TICK_MS_MAX);

@@ -160,19 +160,23 @@ static uint64_t silence(const struct super *s, int child, uint64_t now_ms, uint6
 }
 
 /* Who waited for a disk has the whole time again from then on. */
-static bool stuck(const struct super *s, int child, uint64_t now_ms, uint64_t beat_ms)
+static bool stuck(const struct super *s, int child, uint64_t now_ms, const struct super_seen *seen)
 {
 	const struct super_child *c = &s->child[child];
 	uint64_t limit = s->hang_ms * (c->role == SUPER_STORAGE ? STORAGE_PATIENCE : 1) *
 			 (s->overloaded ? OVERLOAD_PATIENCE : 1);
+	/* Among twenty busy processes, a step of half a second would otherwise count as a hang. */
+	uint64_t starved_ms = seen->cpu_wait_ms - c->cpu_wait_from_ms;
 
-	return silence(s, child, now_ms, beat_ms) > limit && now_ms - c->waited_ms > limit;
+	return silence(s, child, now_ms, seen->beat_ms) > limit + starved_ms && now_ms - c->waited_ms > limit;
 }
 
 static void look_at_wait(struct super *s, int child, uint64_t now_ms, const struct super_seen *seen)
 {
 	struct super_child *c = &s->child[child];
 
+	if (c->cpu_wait_from_ms == 0 || seen->cpu_wait_ms < c->cpu_wait_from_ms)
+		c->cpu_wait_from_ms = seen->cpu_wait_ms;
 	if (seen->waits)
 		c->waited_ms = now_ms;
 	if (silence(s, child, now_ms, seen->beat_ms) <= s->hang_ms) {
@@ -225,7 +229,7 @@ void super_tick(struct super *s, uint64_t now_ms, const struct super_seen *seen)
 			look_at_wait(s, i, now_ms, &seen[i]);
 		if (!c->running && now_ms >= c->start_at_ms) {
 			start(s, i, now_ms);
-		} else if (c->running && !c->killed && stuck(s, i, now_ms, seen[i].beat_ms)) {
+		} else if (c->running && !c->killed && stuck(s, i, now_ms, &seen[i])) {
 			c->killed = true;
 			s->hangs++;
 			fx(s, SUPER_KILL, i);

@@ -67,12 +67,14 @@ struct super_child {
 	bool old;			/* to be replaced by the roll under way */
 	bool waits;			/* for a disk, and it was told */
 	uint64_t started_ms, start_at_ms, backoff_ms, term_at_ms, waited_ms;
+	uint64_t cpu_wait_from_ms;	/* the first cpu_wait_ms of its present silence; 0: none */
 };
 
 struct super_seen {			/* of a child, as its shared page says */
 	uint64_t beat_ms;		/* last heartbeat; 0: none */
 	bool ready;			/* this process of it serves */
 	bool waits;			/* for a disk: WHY it is not killed: that ends it when the disk answers again */
+	uint64_t cpu_wait_ms;		/* how long it has waited for a CPU in all; 0 unless it has been silent for a while */
 };
 
 struct super {

@@ -11,7 +11,6 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -19,6 +18,7 @@
 #include "base/mem.h"
 #include "os/clock_os.h"
 #include "os/disk/disk_os.h"
+#include "os/proc_os.h"
 
 #define BLOCK_BYTES 4096
 #define FULL_SHARE 50			/* a file system with less than this part free is nearly full */
@@ -39,31 +39,17 @@ static uint64_t now_us(void)
 	return clock_os()->mono_us(clock_os());
 }
 
-/* How long this thread has been ready to run without getting a CPU; 0 if the kernel does not say. */
-static uint64_t read_cpu_wait_us(void)
-{
-	char text[96] = "", *second = text;
-	int fd = open("/proc/thread-self/schedstat", O_RDONLY | O_CLOEXEC);
-
-	if (fd < 0)
-		return 0;
-	if (read(fd, text, sizeof text - 1) > 0)
-		(void)strtoull(text, &second, 10);
-	close(fd);
-	return strtoull(second, NULL, 10) / 1000;
-}
-
 static struct disk_probe_result write_block(const char *path)
 {
 	static const char block[BLOCK_BYTES];
 	struct disk_probe_result result = { 0 };
-	uint64_t cpu_wait_us = read_cpu_wait_us(), started_us = now_us();
+	uint64_t cpu_wait_us = proc_cpu_wait_us(0), started_us = now_us();
 	int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 	struct statvfs space;
 
 	if (fd < 0 || pwrite(fd, block, sizeof block, 0) < 0 || fdatasync(fd) != 0)
 		result.err = os_err(errno);
-	uint64_t elapsed_us = now_us() - started_us, later_cpu_wait_us = read_cpu_wait_us();
+	uint64_t elapsed_us = now_us() - started_us, later_cpu_wait_us = proc_cpu_wait_us(0);
 
 	cpu_wait_us = later_cpu_wait_us > cpu_wait_us ? later_cpu_wait_us - cpu_wait_us : 0;
 	result.waited_us = elapsed_us > cpu_wait_us ? elapsed_us - cpu_wait_us : 0;

@@ -125,6 +125,22 @@ Test(super, who_waits_for_a_disk_is_not_killed)
 	cr_assert_eq(tick_until(60100 + HANG, 3), 1);
 }
 
+/* It gets a fifth of a core, so it is killed after five times the timeout. */
+Test(super, a_wait_for_a_cpu_is_no_silence)
+{
+	uint64_t t = 5000;
+
+	start_all(1000);
+	for (int i = 0; i < 6; i++)
+		beats[i].beat_ms = 90000;
+	beats[3] = (struct super_seen){ .beat_ms = t, .cpu_wait_ms = 700000 };
+	for (; t < 90000 && !has(SUPER_KILL, 3); t += 50) {
+		beats[3].cpu_wait_ms += 40;
+		super_tick(&s, t, beats);
+	}
+	cr_assert_eq(t / 1000, 5 + 5 * HANG / 1000);
+}
+
 /* One that hangs before its first sign of life is found as well; storage may take 8 times as long. */
 Test(super, silence_from_the_start_is_a_hang)
 {
