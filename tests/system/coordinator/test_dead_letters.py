@@ -347,4 +347,9 @@ def test_nobody_gains_a_permission_by_dead_letters(secured_cluster):
 
     allow("Read", "--group", "own")
     assert (forge("own", "dlq.g"), forge("own", "secret"), forge("g", "dlq.g")) == (0, 29, 29)
+    cluster.moldau("acls", "add", "--deny-principal", "User:half", "--operation", "All", "--topic", "secret")
+    cluster.moldau("acls", "add", "--deny-principal", "User:half", "--operation", "Read", "--group", "g")
+    allow("Write", "--topic", "*")
+    allow("Read", "--group", "*")
+    assert (forge("any", "any"), forge("any", "secret"), forge("g", "any")) == (0, 29, 29), "a Deny wins over *"
     assert "author" not in cluster.moldau("configs", "describe", "--group", "g", "--all").stdout

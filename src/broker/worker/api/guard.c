@@ -52,6 +52,11 @@ static bool is_restricted(const struct req *q)
 	       (q->w->env->security->settings.acls && !who->super_user && who->kind != IDENTITY_BROKER);
 }
 
+bool guard_can_deny(const struct req *q)
+{
+	return is_secured(q) && (!q->conn || is_restricted(q));
+}
+
 static int16_t denial_code(enum acl_resource resource)
 {
 	if (resource == ACL_TOPIC)

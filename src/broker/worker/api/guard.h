@@ -24,6 +24,8 @@ struct reply *guard_response(struct req *q, struct reply *r);
 /* For handlers with GUARD_BY_HANDLER. A denial is logged, unless the entry is only being listed. */
 bool guard_allows(struct req *q, enum acl_operation operation, enum acl_resource resource, struct str name);
 bool guard_allows_listing(struct req *q, enum acl_operation operation, enum acl_resource resource, struct str name);
+/* False: the client has every permission but ClusterAction. An Allow on "*" does not show that, since a Deny wins. */
+bool guard_can_deny(const struct req *q);
 /* The bits of a response's authorized_operations. */
 int32_t guard_operations(struct req *q, enum acl_resource resource, struct str name);
 /* Replaces the place of a Fetch partition with an error unless the client may read it. name: null for a topic id. */

@@ -14,10 +14,14 @@
 
 #define PLAIN_BYTES_MAX (4 << 20)	/* that are decompressed in the loop */
 
-static bool may_write_any_letter(struct req *q)
+/* A copying tool with permissions on all names must get its largest batches through. */
+static size_t find_plain_bytes_max(struct req *q)
 {
-	return guard_allows_listing(q, ACL_WRITE, ACL_TOPIC, STR("*")) &&
-	       guard_allows_listing(q, ACL_READ, ACL_GROUP, STR("*"));
+	if (!guard_allows_listing(q, ACL_WRITE, ACL_TOPIC, STR("*")))
+		return PLAIN_BYTES_MAX;
+	if (!guard_allows_listing(q, ACL_READ, ACL_GROUP, STR("*")))
+		return PLAIN_BYTES_MAX;
+	return BATCH_PLAIN_MAX;
 }
 
 static bool may_write_header(struct req *q, const struct batch_header *header)
@@ -54,12 +58,12 @@ int16_t guard_check_letters(struct req *q, const struct image_topic *topic, stru
 	struct buf scratch;
 	int16_t code;
 
-	if (!image_is_dead_letter_topic(q->w->im, topic) || may_write_any_letter(q))
+	if (!image_is_dead_letter_topic(q->w->im, topic) || !guard_can_deny(q))
 		return KAFKA_NONE;
 	/* That is an old format without headers, or else batch_check() will refuse it. */
 	if (batch_next(&at, &left, &head, &batch) != OK)
 		return KAFKA_NONE;
-	buf_init(&scratch, PLAIN_BYTES_MAX);
+	buf_init(&scratch, find_plain_bytes_max(q));
 	int err = batch_plain(batch, &head, codec_port(q->w->codec), &scratch, &plain, &len);
 
 	if (err == OK)
