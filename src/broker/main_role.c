@@ -26,6 +26,7 @@
 #include "broker/security.h"
 #include "broker/runner/runner.h"
 #include "broker/supervisor/super.h"
+#include "ipc/volume_load.h"
 #include "os/clock_os.h"
 #include "os/crypto/crypto_os.h"
 #include "os/disk/disk_bytes_os.h"
@@ -565,7 +566,7 @@ int run_child(struct host *h)
 		return 1;
 	}
 	r->run.env.bells = bell_attach(mem, bell_bytes(h->limits.parts), r->run.env.proc, &r->bell_port);
-	disk_os_yield_while(r->run.env.disk, bell_word(r->run.env.bells, BELL_SATURATION));
+	disk_os_set_budget(r->run.env.disk, bell_budget(r->run.env.bells));
 	net_os_count_waits(r->run.env.net, &bell_counters(r->run.env.bells, r->run.env.proc)[COUNT_RECEIVE_WAITS]);
 	_Static_assert(COUNT_LIMIT_HANDSHAKES - COUNT_LIMIT_DESCRIPTORS == LIMIT_OS_KINDS - 1, "one for each kind");
 	limit_os_count_in(&bell_counters(r->run.env.bells, r->run.env.proc)[COUNT_LIMIT_DESCRIPTORS]);

@@ -17,6 +17,7 @@
 #include "ipc/readers.h"
 #include "ipc/replica_traffic.h"
 #include "ipc/topic_traffic.h"
+#include "ipc/volume_load.h"
 
 #define MAGIC UINT64_C(0x4d4f4c4442454c36)
 #define NOTES PROC_N			/* the page of bell_note() */
@@ -333,6 +334,13 @@ struct bell_life *bell_life(struct bells *b, unsigned proc)
 _Atomic uint64_t *bell_counters(struct bells *b, unsigned proc)
 {
 	return page_of(b, proc)->counters;
+}
+
+/* The page of the notes has no counters. In their place, this leaves the layout as it is for an upgrade in place. */
+struct volume_load *bell_volume_load(struct bells *b)
+{
+	_Static_assert(sizeof(struct volume_load) <= BELL_COUNTERS * sizeof(uint64_t), "it fits");
+	return (struct volume_load *)page_of(b, NOTES)->counters;
 }
 
 struct problem_board *bell_problems(struct bells *b, unsigned proc)

@@ -21,6 +21,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "os/clock_os.h"
 #include "os/disk/pieces_os.h"
 #include "os/limit_os.h"
 
@@ -47,7 +48,7 @@ struct disk_os {
 	pthread_mutex_t mu;
 	struct lane lanes[DISK_LANES];
 	struct disk_op *done, **done_tail;
-	struct pieces_os pieces;
+	struct budget *budget;		/* NULL: none */
 	int event_fd;
 	int null, spare[SPARES], spares;
 };
@@ -225,11 +226,9 @@ static int d_pwritev(struct disk *d, int file, const struct disk_piece *v, int n
 
 static int d_pread(struct disk *d, int file, void *buf, size_t len, uint64_t off, size_t *ret_len)
 {
-	struct pieces_os *pieces = &((struct disk_os *)d)->pieces;
 	size_t at = 0;
 
-	if (pieces_os_splits_read(pieces, len) && !d->calls->is_warm(d, file, off, len))
-		pieces_os_read_ahead(pieces, file, off, len);
+	(void)d;
 	while (at < len) {
 		ssize_t got = pread(file, (char *)buf + at, len - at, (off_t)(off + at));
 
@@ -414,7 +413,6 @@ static int read_into_cache(struct disk_os *d, const struct disk_op *op)
 	uint64_t page = page_bytes();
 	int err = OK;
 
-	pieces_os_warm(&d->pieces, op->file, op->off, op->len);
 	(void)posix_fadvise(op->file, (off_t)op->off, (off_t)op->len, POSIX_FADV_WILLNEED);
 	for (uint64_t at = op->off; err == OK && at < op->off + op->len; at = (at / page + 1) * page) {
 		size_t got;
@@ -439,7 +437,14 @@ static int evict_pages(struct disk_os *d, const struct disk_op *op)
 
 static int d_write_behind(struct disk *d, int file, uint64_t off, uint64_t bytes)
 {
-	return pieces_os_write(&((struct disk_os *)d)->pieces, file, off, bytes);
+	return pieces_os_write(((struct disk_os *)d)->budget, file, off, bytes);
+}
+
+static void d_read_ahead(struct disk *d, int file, uint64_t off, uint32_t bytes)
+{
+	struct disk_op op = { .file = file, .off = off, .len = bytes, .submitted_us = clock_os()->mono_us(clock_os()) };
+
+	pieces_os_read_ahead(((struct disk_os *)d)->budget, d, &op);
 }
 
 /* A file system without locks keeps nobody out. */
@@ -467,6 +472,8 @@ static int op_run(struct disk_os *d, struct disk_op *op)
 		atomic_fetch_sub(&d->disk.deleting, 1);
 		return OK;
 	}
+	if (op->lane == DISK_LANE_BUDGETED)
+		pieces_os_read_ahead(d->budget, &d->disk, op);
 	switch (op->what) {
 	case DISK_SYNC:
 		return d_sync(&d->disk, op->file);
@@ -575,6 +582,8 @@ static void d_submit(struct disk *port, struct disk_op *op)
 	struct disk_os *d = (struct disk_os *)port;
 
 	must(d->event_fd >= 0);
+	if (op->lane == DISK_LANE_BUDGETED)
+		op->submitted_us = clock_os()->mono_us(clock_os());
 	pthread_mutex_lock(&d->mu);
 	struct lane *lane = choose_lane(d, op);
 	bool waits = lane->queued++ >= lane->threads;
@@ -584,7 +593,7 @@ static void d_submit(struct disk *port, struct disk_op *op)
 	lane->todo_tail = &op->next;
 	pthread_mutex_unlock(&d->mu);
 	pthread_cond_signal(&lane->more);
-	if (waits && op->lane != DISK_LANE_BACKGROUND)
+	if (waits && op->lane != DISK_LANE_BACKGROUND && op->lane != DISK_LANE_BUDGETED)
 		limit_os_report(LIMIT_OS_DISK_THREADS);
 }
 
@@ -593,6 +602,7 @@ static const struct disk_calls calls = {
 	.truncate = d_truncate, .reserve = d_reserve, .is_warm = d_is_warm, .rename = d_rename,
 	.unlink = d_unlink, .mkdir = d_mkdir, .rmdir = d_rmdir, .list = d_list, .space = d_space,
 	.sync = d_sync, .sync_dir = d_sync_dir, .lock = d_lock, .write_behind = d_write_behind, .submit = d_submit,
+	.read_ahead = d_read_ahead,
 };
 
 static void report_file_budget(void)
@@ -621,7 +631,6 @@ struct disk *disk_os_new(struct loop_os *loop, int threads)
 	d->done_tail = &d->done;
 	d->event_fd = -1;
 	must(pthread_mutex_init(&d->mu, NULL) == 0);
-	pieces_os_init(&d->pieces);
 	d->null = open("/dev/null", O_RDONLY | O_CLOEXEC);
 	for (int fd; d->spares < SPARES && (fd = fcntl(d->null, F_DUPFD_CLOEXEC, 0)) >= 0;)
 		d->spare[d->spares++] = fd;
@@ -633,7 +642,7 @@ struct disk *disk_os_new(struct loop_os *loop, int threads)
 	return &d->disk;
 }
 
-void disk_os_yield_while(struct disk *port, const _Atomic uint64_t *is_saturated)
+void disk_os_set_budget(struct disk *port, struct budget *budget)
 {
-	((struct disk_os *)port)->pieces.is_saturated = is_saturated;
+	((struct disk_os *)port)->budget = budget;
 }

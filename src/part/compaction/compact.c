@@ -266,6 +266,8 @@ static int have(struct part_compaction *c, struct source *s, uint64_t n, const u
 			c->buf = mem_resize(c->buf, (size_t)want);
 			c->cap = (size_t)want;
 		}
+		if (c->disk->calls->read_ahead)
+			c->disk->calls->read_ahead(c->disk, s->file, s->pos, (uint32_t)want);
 		int err = c->disk->calls->pread(c->disk, s->file, c->buf, (size_t)want, s->pos, &s->len);
 		if (err)
 			return err;

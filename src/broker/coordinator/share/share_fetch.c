@@ -343,6 +343,8 @@ static void submit_read(struct log_read *read, enum read_purpose purpose)
 	read->purpose = purpose;
 	read->op = (struct disk_op){ .what = purpose == READ_WARM ? DISK_WARM : DISK_READ, .file = read->range.file,
 				     .off = read->range.off, .len = (uint32_t)read->range.len, .done = on_read };
+	if (!read->range.warm)
+		read->op.lane = DISK_LANE_BUDGETED;
 	if (purpose != READ_WARM) {
 		read->op.buf = mem_resize(NULL, read->op.len);
 		call->q->p->large += read->op.len;

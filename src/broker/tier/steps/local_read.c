@@ -33,6 +33,6 @@ void tier_local_warm(struct tier_local_read *r, uint64_t position, uint64_t byte
 
 	r->job->next = next;
 	r->warm = (struct disk_op){ .what = DISK_WARM, .file = r->range.file, .off = position, .len = (uint32_t)bytes,
-				    .done = on_warm };
+				    .lane = DISK_LANE_BUDGETED, .done = on_warm };
 	disk->calls->submit(disk, &r->warm);
 }
