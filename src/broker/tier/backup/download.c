@@ -10,6 +10,7 @@
 #include "broker/backup_waits.h"
 #include "broker/part_conf.h"
 #include "broker/tier/backup/backup.h"
+#include "ipc/volume_load.h"
 #include "part/role.h"
 #include "wire/batch.h"
 
@@ -150,19 +151,23 @@ static int abort_transactions(struct download *d, int64_t below)
 	return err ? err : append_queue(d);
 }
 
-static int append_batches(struct download *d)
+/* Appends the next piece of the run. *ret_bytes 0: nothing was left of it. */
+static int append_piece(struct download *d, uint64_t *ret_bytes)
 {
 	const uint8_t *p = d->cursor.body.p, *batch;
 	size_t len = d->cursor.body.len;
 	struct batch_head head;
+	uint64_t piece = budget_piece(bell_budget(d->job.t->env->bells), len);
 	int err = OK;
 
+	*ret_bytes = 0;
 	while (err == OK && batch_next(&p, &len, &head, &batch) == OK && head.base_offset < d->cursor.next &&
-	       head.base_offset < d->end) {
+	       head.base_offset < d->end && *ret_bytes < piece) {
 		if (head.base_offset < d->queued_end || batch_last_offset(&head) < d->offset || batch_is_filler(&head))
 			continue;
 		err = queue_gap(d, head.base_offset);
 		err = err ? err : queue_batch(d, batch);
+		*ret_bytes += head.bytes;
 	}
 	return err ? err : append_queue(d);
 }
@@ -240,12 +245,16 @@ static void append_run(struct tier_job *job)
 
 	if (!refresh_view(d))
 		return;
-	int err = append_batches(d);
+	uint64_t bytes;
+	int err = append_piece(d, &bytes);
 
-	if (err == OK) {
+	if (err == OK && bytes > 0) {
 		d->awaited = job->view.end;
-		d->offset = d->cursor.next;
+		tier_job_sleep(job, budget_pay(bell_budget(job->t->env->bells), bytes, tier_now_us(job->t)), append_run);
+		return;
 	}
+	if (err == OK)
+		d->offset = d->cursor.next;
 	continue_after_append(d, err, append_run, read_next_run);
 }
 
