@@ -71,7 +71,7 @@ int part_closed_in(struct part_table *t, const struct log_replica *lr, struct pa
 	return OK;
 }
 
-int part_log_bytes(struct part_table *t, uint32_t slot, uint64_t *ret)
+int part_segment_bytes_from(struct part_table *t, uint32_t slot, uint64_t base, uint64_t *ret)
 {
 	struct part_record *r = part_record(t, slot);
 	struct log_replica lr = part_files(t, slot, r);
@@ -82,13 +82,15 @@ int part_log_bytes(struct part_table *t, uint32_t slot, uint64_t *ret)
 
 	part_peek(r, &pub, &commit);
 	*ret = pub.w[W_POS];
-	if (pub.w[W_SEG] == 0)		/* the only segment */
+	if (pub.w[W_SEG] <= base)	/* the only segment */
 		return OK;
 	int file, err = log_segments(&lr, &bases, &n);
 
 	for (uint32_t i = 0; !err && i < n && bases[i] < pub.w[W_SEG]; i++) {
 		uint64_t bytes;
 
+		if (bases[i] < base)
+			continue;
 		if (log_files_get(&lr, bases[i], LOG_SEGMENT, 0, &file, &handle) != OK)
 			continue;	/* deleted since it was listed */
 		err = t->disk->calls->size(t->disk, file, &bytes);
@@ -96,6 +98,11 @@ int part_log_bytes(struct part_table *t, uint32_t slot, uint64_t *ret)
 		log_files_put(t->files, handle);
 	}
 	return err;
+}
+
+int part_log_bytes(struct part_table *t, uint32_t slot, uint64_t *ret)
+{
+	return part_segment_bytes_from(t, slot, 0, ret);
 }
 
 int64_t part_segment_since(const struct part_segment *s)

@@ -326,6 +326,7 @@ static void fill_key(struct part_table *t, uint32_t slot, struct part_record *r,
 	atomic_store(&r->damage, 0);
 	atomic_store(&r->unreadable, 0);
 	atomic_store(&r->stall, 0);
+	atomic_store(&r->copy_kib, 0);
 	atomic_store(&r->tier_wanted, 0);
 	atomic_store(&r->tier_waits_since, 0);
 	atomic_store(&r->tier_confirmed_end, 0);

@@ -230,6 +230,8 @@ int part_view(struct part_table *t, uint32_t slot, const struct uuid *topic_id, 
 	      struct part_view *ret) MUST_CHECK;
 /* The size of an ONLINE replica's segments; a system call for each. */
 int part_log_bytes(struct part_table *t, uint32_t slot, uint64_t *ret) MUST_CHECK;
+/* The part of that size from `offset` on, as exactly as the index tells it. 0 if the files cannot be opened. */
+uint64_t part_bytes_from(struct part_table *t, uint32_t slot, int64_t offset);
 /* Sets this process' bit in the fetch/acks waiter mask; the caller re-reads the view after it. */
 void part_wait(struct part_table *t, uint32_t slot);
 void part_unwait(struct part_table *t, uint32_t slot);

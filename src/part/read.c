@@ -469,6 +469,24 @@ int part_read(struct part_table *t, uint32_t slot, const struct part_view *view,
 	return read_error(&p, offset, err);
 }
 
+uint64_t part_bytes_from(struct part_table *t, uint32_t slot, int64_t offset)
+{
+	struct place p;
+	uint64_t base, next, bytes;
+
+	place_init(&p, t, slot, part_record(t, slot));
+	if ((uint64_t)offset >= p.pub.w[W_END] || segment_of(&p, (uint64_t)offset, &base, &next) != OK)
+		return 0;
+	if (enter(&p, base, next) != OK)
+		return 0;
+	uint64_t before = start_at(&p, (uint64_t)offset - base, UINT64_MAX);
+
+	leave(&p);
+	if (part_segment_bytes_from(t, slot, base, &bytes) != OK || bytes < before)
+		return 0;
+	return bytes - before;
+}
+
 void part_range_release(struct part_table *t, struct part_range *r)
 {
 	if (r->handle != NIL)

@@ -253,6 +253,8 @@ struct part_record {
 	_Atomic uint32_t awaits;
 	/* See rollback.c. The first by lock owners; the others by the storage process. */
 	_Atomic uint32_t rollbacks, rollbacks_syncing, rollbacks_synced;
+	/* By the fetcher: 1 + the KiB that a copy has left, or 0 if the replica is no copy. */
+	_Atomic uint32_t copy_kib;
 	/* Seconds << 32 | enum part_stall_reason; by the fetcher, and only for display. */
 	_Atomic uint64_t stall;
 	/* 1: segments leave the disk only below tier_end. Written with it. */
@@ -262,6 +264,8 @@ struct part_record {
 	/* Lock owner, with reset_offset: the rest of struct part_reset. */
 	_Atomic uint64_t reset_log_start;
 	_Atomic int32_t reset_epoch;
+	/* By the fetcher: the seconds that a copy has left; -1: not known. */
+	_Atomic int32_t copy_seconds;
 	/* Monotonic ms since when a closed segment waits for its upload; 0: none does. By the tier process. */
 	_Atomic int64_t tier_waits_since;
 	/* Largest truncation generation that was ever published, or nearly; lock owner, before the commit.

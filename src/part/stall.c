@@ -1,7 +1,29 @@
 /* stall.c - see stall.h. */
 #include "part/stall.h"
 
+#include "base/minmax.h"
 #include "part/table.h"
+
+void part_set_copy_progress(struct part_table *t, uint32_t slot, struct part_copy_progress progress)
+{
+	struct part_record *r = part_record(t, slot);
+	uint32_t kib = (uint32_t)min((progress.bytes_left + 1023) / 1024, UINT32_MAX - 1);
+
+	if (!r)
+		return;
+	atomic_store(&r->copy_seconds, progress.seconds_left);
+	atomic_store(&r->copy_kib, progress.is_copy ? 1 + kib : 0);
+}
+
+struct part_copy_progress part_get_copy_progress(struct part_table *t, uint32_t slot)
+{
+	struct part_record *r = part_record(t, slot);
+	uint64_t kib = r ? atomic_load(&r->copy_kib) : 0;
+
+	if (kib == 0)
+		return (struct part_copy_progress){ .seconds_left = -1 };
+	return (struct part_copy_progress){ true, (kib - 1) * 1024, atomic_load(&r->copy_seconds) };
+}
 
 void part_set_stall(struct part_table *t, uint32_t slot, struct part_stall stall)
 {

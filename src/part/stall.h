@@ -1,4 +1,4 @@
-/* stall.h - why a follower that is not in sync makes no progress. The fetcher writes it; metrics and tools read it. */
+/* stall.h - how far a follower outside the ISR has come, or why it makes no progress. The fetcher writes it. */
 #ifndef PART_STALL_H
 #define PART_STALL_H
 
@@ -22,6 +22,14 @@ struct part_stall {
 	uint32_t seconds;		/* without progress */
 };
 
+struct part_copy_progress {		/* docs/internals/budget.md */
+	bool is_copy;
+	uint64_t bytes_left;		/* kept in whole KiB */
+	int32_t seconds_left;		/* -1: not known */
+};
+
+void part_set_copy_progress(struct part_table *t, uint32_t slot, struct part_copy_progress progress);
+struct part_copy_progress part_get_copy_progress(struct part_table *t, uint32_t slot);
 void part_set_stall(struct part_table *t, uint32_t slot, struct part_stall stall);
 struct part_stall part_get_stall(struct part_table *t, uint32_t slot);
 /* A clause that says what is wrong and what to do. */

@@ -471,4 +471,7 @@ uint32_t part_recent_epochs(struct part_record *r, struct part_pub *ret_pub, str
 int part_epochs(struct part_table *t, uint32_t slot, struct part_record *r,
 		struct log_epoch **ret_v, uint32_t *ret_n) MUST_CHECK;
 
+/* The size of the segment that begins at `base`, and of all later ones. */
+int part_segment_bytes_from(struct part_table *t, uint32_t slot, uint64_t base, uint64_t *ret) MUST_CHECK;
+
 #endif
