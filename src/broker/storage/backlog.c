@@ -7,6 +7,8 @@
  * for a share of the time. The backlog falls only when a sync ends, so the second limit is soft: pauses grow with the
  * square of the backlog, and writers stop only at four times the limit. While no append waits for a sync, that limit is
  * twelve times as high and pauses are shorter, so that the page cache absorbs bursts and short stalls of the disk.
+ *
+ * Copies have a third limit, at which only they stop (COPY-1).
  */
 #include <stdatomic.h>
 #include <stdio.h>
@@ -16,12 +18,14 @@
 #include "broker/limit.h"
 #include "broker/storage/storage.h"
 #include "ipc/fetchers.h"
+#include "ipc/volume_load.h"
 
 #define MEMORY_SHARE 16			/* of the machine's memory may be written and not synced ... */
 #define UNSYNCED_MIN ((uint64_t)64 << 20)	/* ... within these bounds */
 #define UNSYNCED_MAX ((uint64_t)1 << 30)
 #define BULK_US 100000			/* of the disk's time */
 #define BULK_MIN ((uint64_t)8 << 20)
+#define COPIED_MIN ((uint64_t)2 << 20)
 #define OPEN_US 4000			/* writers run for this long between two pauses */
 #define PAUSE_MAX_US 100000
 #define WATCH_US 500000			/* the backlog is counted that often for this long after a bulk writer */
@@ -126,19 +130,55 @@ static void pace_writers(struct loop_timer *timer)
 		pace_after(st, OPEN_US);
 }
 
-static void set_unsynced(struct backlog *b, struct slot *s, uint64_t bytes)
+static void publish_copy_limit(struct storage *st)
 {
+	const struct backlog *b = &st->backlog;
+
+	atomic_store(&bell_volume_load(st->env->bells)->holds_copies, b->copied >= b->copied_max);
+}
+
+/* The limit grows while the disk syncs that much in less than half a period, and shrinks otherwise. */
+void backlog_adjust_copies(struct storage *st)
+{
+	struct backlog *b = &st->backlog;
+
+	b->copied_max = clamp((b->copied_max + b->copied_synced / 2) / 2, COPIED_MIN, b->unsynced_max / 2);
+	b->copied_synced = 0;
+	publish_copy_limit(st);
+}
+
+static void set_unsynced(struct storage *st, struct slot *s, uint64_t bytes)
+{
+	struct backlog *b = &st->backlog;
+
+	if (s->is_copy) {
+		b->copied += bytes - s->unsynced;
+		s->unsynced = bytes;
+		publish_copy_limit(st);
+		return;
+	}
 	b->bulk -= s->unsynced >= BULK_BYTES ? s->unsynced : 0;
 	b->bulk += bytes >= BULK_BYTES ? bytes : 0;
 	b->unsynced += bytes - s->unsynced;
 	s->unsynced = bytes;
 }
 
+void backlog_set_copy(struct storage *st, struct slot *s, bool is_copy)
+{
+	uint64_t bytes = s->unsynced;
+
+	if (s->is_copy == is_copy)
+		return;
+	set_unsynced(st, s, 0);
+	s->is_copy = is_copy;
+	set_unsynced(st, s, bytes);
+}
+
 void backlog_add(struct storage *st, struct slot *s, uint64_t bytes)
 {
 	struct backlog *b = &st->backlog;
 
-	set_unsynced(b, s, s->unsynced + bytes);
+	set_unsynced(st, s, s->unsynced + bytes);
 	if (must_stop(b))
 		pause_writers(st, true);
 	if (is_near_a_limit(b) && !b->pacing)
@@ -155,8 +195,10 @@ void backlog_remove(struct storage *st, struct slot *s, uint64_t bytes)
 {
 	struct backlog *b = &st->backlog;
 
-	must(bytes <= s->unsynced && bytes <= b->unsynced);
-	set_unsynced(b, s, s->unsynced - bytes);
+	must(bytes <= s->unsynced && bytes <= (s->is_copy ? b->copied : b->unsynced));
+	if (s->is_copy)
+		b->copied_synced += bytes;
+	set_unsynced(st, s, s->unsynced - bytes);
 	if (pause_us(b) == 0)
 		pause_writers(st, false);
 }
@@ -165,6 +207,9 @@ bool backlog_needs_sync(const struct storage *st, const struct slot *s)
 {
 	const struct backlog *b = &st->backlog;
 
+	/* The journal makes small pieces durable, but only a sync in place takes them out of the backlog. */
+	if (s->is_copy)
+		return b->copied >= b->copied_max;
 	return b->unsynced > b->unsynced_max / 4 || (s->unsynced >= BULK_BYTES && b->bulk > b->bulk_max / 4);
 }
 

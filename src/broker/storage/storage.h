@@ -4,6 +4,7 @@
 
 #include "broker/pacing.h"
 #include "broker/cluster_time.h"
+#include "broker/storage/budget_rate.h"
 #include "broker/storage/housekeeping.h"
 #include "broker/storage/saturation.h"
 #include "broker/storage/slot_queue.h"
@@ -41,7 +42,17 @@ struct cached_pages {			/* of a follower; page_cache.c */
 	uint64_t tick;			/* at this tick */
 };
 
+struct sync_lag {			/* how long a replica takes to make its log end durable; load.c */
+	int64_t end;
+	uint64_t since_us;		/* when the log ended there; 0: nothing waits */
+	uint64_t last_us;		/* how long the end before it took */
+};
+
 struct slot {
+	struct sync_lag lag;
+	bool is_copy;			/* its unsynced bytes count in backlog.copied */
+	bool is_background;		/* no producer waits for its appends: it is a copy, or being restored */
+	bool is_lazy;			/* nobody waits for its syncs */
 	struct sync_wait wait;		/* of those that no sync has taken yet */
 	struct saturation_waiting waiting;
 	struct job *job;		/* NULL: no sync in flight */
@@ -79,6 +90,8 @@ struct backlog {			/* backlog.c */
 	uint64_t unsynced, unsynced_max;	/* bytes over all slots, */
 	uint64_t bulk, bulk_max;	/* and over those with BULK_BYTES or more */
 	uint64_t bulk_peak;		/* the highest bulk_max of late; one stall of the disk hardly lowers it */
+	uint64_t copied, copied_max;	/* the unsynced bytes of copies, which the sums above leave out */
+	uint64_t copied_synced;		/* since copied_max was set */
 	enum pacing paused;		/* BELL_BEHIND */
 	struct loop_timer timer;
 	bool pacing;			/* it is armed */
@@ -89,6 +102,22 @@ struct backlog {			/* backlog.c */
 	bool is_awaited;		/* appends have waited for syncs lately, */
 	uint64_t awaited_until_us;	/* and count as doing so until then */
 	uint64_t watched_until_us;	/* the timer runs at least until then */
+};
+
+struct wait_total {
+	uint64_t count, us;
+};
+
+struct load_reading {			/* of counters that only rise */
+	uint64_t at_us, background_bytes, producer_bytes;
+	struct wait_total waits[BUDGET_WAITS];
+};
+
+struct load_watch {			/* load.c */
+	struct loop_timer timer;
+	struct budget_rate rate;
+	struct load_reading last;
+	uint64_t producer_bytes;	/* appended, but not as background work */
 };
 
 struct position_copy {			/* position.c */
@@ -192,6 +221,7 @@ struct storage {
 	uint32_t active_n, active_cap;
 	struct backlog backlog;
 	struct saturation saturation;
+	struct load_watch load;
 	struct job *written_back;	/* a list of those of a turn that wait for the others, */
 	uint32_t writing_back;		/* of which there are so many */
 	uint32_t evictions_pending;	/* of pages */
@@ -232,6 +262,10 @@ void backlog_init(struct storage *st);
 /* The only ways to change a slot's unsynced bytes. */
 void backlog_add(struct storage *st, struct slot *s, uint64_t bytes);
 void backlog_remove(struct storage *st, struct slot *s, uint64_t bytes);
+/* Moves the slot's unsynced bytes to the sum that they belong to. */
+void backlog_set_copy(struct storage *st, struct slot *s, bool is_copy);
+/* Every BUDGET_PERIOD_US. */
+void backlog_adjust_copies(struct storage *st);
 /* Somebody waits for a sync, so the backlog of bulk writers must stay short. */
 void backlog_note_awaited_append(struct storage *st);
 /* Writers will be paused soon unless this slot is synced. */
@@ -239,6 +273,10 @@ bool backlog_needs_sync(const struct storage *st, const struct slot *s);
 /* They measure the disk. */
 void backlog_begin_bulk_sync(struct storage *st);
 void backlog_end_bulk_sync(struct storage *st, uint64_t bytes);
+
+void load_init(struct storage *st);
+/* At each look at a replica. */
+void load_note_progress(struct sync_lag *lag, const struct part_view *v, uint64_t now_us);
 
 /* Each tick. Starts a checkpoint if checkpoint_due is set and none is in flight. */
 void checkpoint_if_due(struct storage *st);

@@ -15,6 +15,7 @@
 #include "broker/latency.h"
 #include "broker/storage/storage.h"
 #include "part/journal/journal.h"
+#include "part/stall.h"
 
 #define ACTIVE_US 100000		/* between two looks at active slots */
 #define LAZY_LOOKS 50			/* what nobody waits for is synced 5 s after its first byte, */
@@ -57,6 +58,18 @@ void sync_activate(struct storage *st, uint32_t slot)
 	st->active[st->active_n++] = slot;
 }
 
+/* Finds out who waits for the slot's appends. */
+static void classify(struct storage *st, uint32_t slot, const struct part_key *key)
+{
+	struct slot *s = storage_slot(st, slot);
+	struct image_topic topic;
+	bool is_known = st->im && image_topic_by_id(st->im, &key->topic_id, &topic);
+
+	backlog_set_copy(st, s, part_get_copy_progress(st->env->table, slot).is_copy);
+	s->is_background = s->is_copy || (is_known && topic_is_restoring(topic.mirror));
+	s->is_lazy = is_known && topic.conf.durability == PART_REPLICATED;
+}
+
 /* Counts what was appended since the last look, and makes the slot active. */
 static void account(struct storage *st, uint32_t slot)
 {
@@ -67,13 +80,17 @@ static void account(struct storage *st, uint32_t slot)
 	part_slot_key(st->env->table, slot, &key);
 	if (part_view(st->env->table, slot, &key.topic_id, key.partition, &v) != OK)
 		return;
+	uint64_t now_us = st->env->clock->mono_us(st->env->clock);
+
+	classify(st, slot, &key);
+	load_note_progress(&s->lag, &v, now_us);
 	uint64_t from = v.segment_base == s->seg && v.segment_bytes >= s->pos ? s->pos : 0;
 	uint64_t more = v.synced < v.end ? v.segment_bytes - from : 0;
 	if (more == 0 && s->unsynced == 0 && v.synced < v.end)
 		more = 1;		/* a roll came right behind what was appended: it has to be looked at again */
 	if (v.segment_base != s->seg || v.segment_bytes != s->pos)
 		s->idle_looks = 0;
-	if (more > 0 && v.durable < v.end && s->wait.since_us == 0)
+	if (more > 0 && v.durable < v.end && s->wait.since_us == 0 && !s->is_background)
 		s->wait = (struct sync_wait){ st->asked_us, v.leads };
 	s->seg = v.segment_base;
 	s->pos = v.segment_bytes;
@@ -81,7 +98,9 @@ static void account(struct storage *st, uint32_t slot)
 	s->high_watermark = (uint64_t)v.high_watermark;
 	s->look_bytes += more;
 	if (more > 0)
-		saturation_note_append(&s->waiting, more, st->env->clock->mono_us(st->env->clock));
+		saturation_note_append(&s->waiting, more, now_us);
+	if (!s->is_background)
+		st->load.producer_bytes += more;
 	backlog_add(st, s, more);
 	if (more > 0 || s->unsynced > 0)
 		sync_activate(st, slot);
@@ -109,6 +128,7 @@ void sync_forget(struct storage *st, uint32_t slot)
 
 	synced(st, s, s->unsynced);
 	s->waiting = (struct saturation_waiting){ 0 };	/* the next replica here must not seem to have waited so long */
+	s->lag = (struct sync_lag){ 0 };
 }
 
 void sync_observe_wait(struct storage *st, struct sync_wait wait)
@@ -343,15 +363,6 @@ void sync_resume(struct storage *st, uint32_t slot)
 		sync_finish(j);
 }
 
-/* Nobody waits for this partition's syncs. */
-static bool is_lazy(struct storage *st, uint32_t slot)
-{
-	struct image_topic topic;
-	struct part_conf conf;
-
-	return storage_conf(st, slot, &conf, &topic) && conf.durability == PART_REPLICATED;
-}
-
 void sync_request(struct storage *st, uint32_t slot)
 {
 	if (st->draining || part_awaits_sync(st->env->table, slot)) {
@@ -361,14 +372,14 @@ void sync_request(struct storage *st, uint32_t slot)
 	account(st, slot);
 	struct slot *s = storage_slot(st, slot);
 
-	if (!is_lazy(st, slot)) {
-		if (s->unsynced > 0)
+	if (!s->is_lazy) {
+		if (s->unsynced > 0 && !s->is_copy)
 			backlog_note_awaited_append(st);
 		journal_enqueue(st, slot);
 		return;
 	}
 	s->wait.since_us = 0;
-	if (s->unsynced >= BULK_BYTES && backlog_needs_sync(st, s))
+	if (s->unsynced >= BULK_BYTES && (s->is_copy || backlog_needs_sync(st, s)))
 		sync_in_place(st, slot);	/* the disk must not idle until the next look */
 }
 
@@ -482,6 +493,7 @@ static void look(struct loop_timer *timer)
 void sync_init(struct storage *st)
 {
 	backlog_init(st);
+	load_init(st);
 	st->saturation.request_bytes = st->env->request_bytes;
 	st->saturation.loaded_bytes_per_s = st->env->loaded_bytes_per_s;
 	st->look = (struct loop_timer){ .fire = look, .user = st };

@@ -1,0 +1,88 @@
+/* test_budget.c - the budget for background work, against a volume on which waits grow as its room shrinks. */
+#include <criterion/criterion.h>
+
+#include "broker/storage/budget_rate.h"
+#include "io/budget.h"
+
+#define MB 1000000
+#define PERIODS_PER_S (1000000 / BUDGET_PERIOD_US)
+
+static struct budget_rate rate = { .request_bytes = 32 << 10 };
+
+static uint64_t wait_us(uint64_t bytes_per_s)
+{
+	return bytes_per_s >= 99 * MB ? 2000000 : UINT64_C(20000) * 100 * MB / (100 * MB - bytes_per_s);
+}
+
+/* Returns the mean rate of the background work, which takes all that it may of what it wants. */
+static uint64_t run(int seconds, uint64_t producers, uint64_t wanted)
+{
+	uint64_t bytes = 0;
+
+	for (int i = 0; i < seconds * PERIODS_PER_S; i++) {
+		uint64_t used = rate.bytes_per_s == 0 ? wanted : min(rate.bytes_per_s, wanted);
+		struct budget_period period = { BUDGET_PERIOD_US, used / PERIODS_PER_S, producers / PERIODS_PER_S,
+						{ producers > 0 ? wait_us(producers + used) : 0 } };
+
+		budget_rate_end_period(&rate, &period);
+		bytes += period.background_bytes;
+	}
+	return bytes / seconds;
+}
+
+static void assert_fair_share(uint64_t producers)
+{
+	run(30, producers, 100 * MB);
+	uint64_t used = run(30, producers, 100 * MB);
+
+	cr_assert_leq(wait_us(producers + used), 5 * wait_us(producers) / 2, "%lu", used);
+	cr_assert_geq(used, (100 * MB - producers) / 3, "%lu", used);
+}
+
+Test(budget, work_gets_what_is_left_and_does_not_creep_up)
+{
+	run(10, 50 * MB, 0);
+	run(3600, 50 * MB, 100 * MB);
+	assert_fair_share(50 * MB);
+}
+
+Test(budget, a_broker_that_copies_from_its_start_finds_the_undisturbed_wait)
+{
+	run(10, 0, 100 * MB);
+	assert_fair_share(50 * MB);
+}
+
+Test(budget, it_follows_the_producers_up_and_down)
+{
+	assert_fair_share(20 * MB);
+	assert_fair_share(70 * MB);
+	run(20, 100 * MB, 100 * MB);
+	assert_fair_share(20 * MB);
+}
+
+Test(budget, work_goes_on_beside_producers_that_fill_the_volume)
+{
+	run(10, 10 * MB, 0);
+	cr_assert_geq(run(10, 100 * MB, 100 * MB), 10 * MB);
+}
+
+Test(budget, there_is_no_limit_without_producers_and_no_burst_with_them)
+{
+	run(60, 40 * MB, 0);
+	cr_assert(rate.bytes_per_s > 0 && rate.bytes_per_s <= 10 * MB);
+	run(2, 0, 0);
+	cr_assert_eq(rate.bytes_per_s, 0);
+	cr_assert_eq(budget_rate_piece_bytes(&rate), 0);
+}
+
+Test(budget, those_who_pay_take_turns_and_save_nothing_up)
+{
+	struct budget b = { .bytes_per_s = MB, .piece_bytes = 50000 };
+	uint64_t now_us = 100000000, first_us = budget_pay(&b, 100000, now_us);
+
+	cr_assert_geq(first_us, 100000 - BUDGET_PIECE_US);
+	cr_assert_eq(budget_pay(&b, 100000, now_us), first_us + 100000);
+	cr_assert_eq(budget_pay(&b, 100 * MB, now_us), BUDGET_DEBT_US_MAX);
+	cr_assert_eq(budget_piece(&b, MB), 50000);
+	cr_assert_eq(budget_pay(&(struct budget){ 0 }, 100 * MB, now_us), 0);
+}
