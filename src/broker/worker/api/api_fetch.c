@@ -167,6 +167,7 @@ bool fetch_warm_up(struct fetch *f, const struct fetch_want *want, const struct 
 		wm->hold.file = -1;
 	wm->op = (struct disk_op){ .what = DISK_WARM, .file = range->file, .off = range->off,
 				   .len = (uint32_t)range->len, .done = on_warm };
+	fetch_plan_cold_read(f, hold, &wm->op);
 	f->warming++;
 	disk->calls->submit(disk, &wm->op);
 	return true;
@@ -345,6 +346,7 @@ static void finish(struct fetch *f)
 			req_no_answer(q);
 		return;
 	}
+	a.throttle_ms += fetch_pay_for_copy(f);
 	session_answer(f, &a);
 	plan_pause(f);
 	count_outcomes(f);
@@ -628,13 +630,14 @@ void api_fetch(struct req *q)
 		req_close(q);
 		return;
 	}
-	if (f->replica_id >= 0)
+	if (f->replica_id >= 0 && !fetch_is_copy(f))
 		part_record_fetch(w->env->table, f->replica_id, q->start_us / 1000);
 	q->op = f;
 	f->max_bytes = throttle_fetch_limit(q, f->max_bytes < w->conf.fetch_max_bytes ? f->max_bytes :
 								     w->conf.fetch_max_bytes);
 	if (q->version < FETCH_FIRST_BATCH_VERSION && f->max_bytes > FETCH_CONVERT_MAX_BYTES)
 		f->max_bytes = FETCH_CONVERT_MAX_BYTES;
+	fetch_limit_to_budget(f);
 	f->min_bytes = m->min_bytes > 0 ? (uint64_t)m->min_bytes : 0;
 	if (f->min_bytes > f->max_bytes)
 		f->min_bytes = f->max_bytes;

@@ -56,6 +56,8 @@ struct fetch_got {			/* what became of it */
 	enum part_kinship kinship;	/* of a follower's log; with an error, unless it is the same history */
 	const struct log_epoch *epoch_ids;	/* for a follower, of the epochs that begin in the range */
 	uint32_t epoch_ids_n;
+	bool has_bytes_left;		/* a copy has asked for the next member */
+	uint64_t bytes_left;
 	int32_t leader, leader_epoch;	/* with errors 6 and 74 (trap 60); leader -1: not given */
 	bool redirected;		/* the consumer is to read from read_replica */
 	int32_t read_replica;

@@ -4,6 +4,7 @@
 
 #define TAG_KINSHIP 20000
 #define TAG_EPOCH_IDS 20001
+#define TAG_BYTES_LEFT 20002
 
 struct out {
 	struct reply *r;
@@ -67,8 +68,9 @@ static void part_tags(struct out *o, const struct fetch_got *g)
 {
 	struct buf *b = &o->r->buf;
 	bool diverges = g->diverging_end >= 0, leader = g->leader >= 0;
+	uint32_t own_tags = (uint32_t)g->has_bytes_left + (g->kinship != PART_SAME_HISTORY) + (g->epoch_ids_n > 0);
 
-	uvarint(b, (uint32_t)diverges + (uint32_t)leader + (g->kinship != PART_SAME_HISTORY) + (g->epoch_ids_n > 0));
+	uvarint(b, (uint32_t)diverges + (uint32_t)leader + own_tags);
 	if (diverges) {
 		uvarint(b, 0);
 		uvarint(b, 4 + 8 + 1);
@@ -84,6 +86,11 @@ static void part_tags(struct out *o, const struct fetch_got *g)
 		uvarint(b, 0);
 	}
 	history_tags(b, g);
+	if (g->has_bytes_left) {
+		uvarint(b, TAG_BYTES_LEFT);
+		uvarint(b, 8);
+		buf_be64(b, g->bytes_left);
+	}
 }
 
 /* Aborted transactions are null where Kafka did not come to look for them. */

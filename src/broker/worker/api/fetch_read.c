@@ -305,6 +305,21 @@ static bool must_put_off_download(const struct fetch *f, const struct fetch_want
 	return !tier_client_has_asked(&query);
 }
 
+static bool may_warm_header(const struct fetch *f)
+{
+	/* Each look would bring further partitions at the budget's pace, while the records that were found wait. */
+	if (f->tries > 0 && f->bytes > 0 && f->cold_max < f->max_bytes)
+		return false;
+	/* WHY not all: of a thousand partitions it is a GB, and what others want from the disk waits for it. */
+	return !f->again || f->cold < f->cold_max;
+}
+
+/* The response waits for its cold records, and the budget would take too long for more of them. */
+static bool has_enough_cold_records(const struct fetch *f)
+{
+	return f->cold_max < f->max_bytes && f->cold_records >= f->cold_max;
+}
+
 static void read_range(struct fetch *f, struct fetch_want *want, struct fetch_got *g, const struct part_view *v)
 {
 	uint64_t left = bytes_left(f, want);
@@ -318,9 +333,9 @@ static void read_range(struct fetch *f, struct fetch_want *want, struct fetch_go
 	int err = find_range(f, want, g, v, room, first);
 
 	if (err == E_AGAIN) {
-		/* WHY not all: of a thousand partitions it is a GB, and what others want from the disk waits for it. */
-		if (f->again && f->cold >= f->max_bytes) {
+		if (!may_warm_header(f)) {
 			part_range_release(f->q->w->env->table, &g->range);
+			f->at_once = true;
 		} else if (fetch_warm_up(f, want, g, true)) {
 			f->again = true;
 			f->cold += g->range.len;
@@ -335,6 +350,13 @@ static void read_range(struct fetch *f, struct fetch_want *want, struct fetch_go
 		fail_range(f, want, g, err);
 		return;
 	}
+	if (!g->range.warm && g->range.len > 0 && has_enough_cold_records(f)) {
+		part_range_release(f->q->w->env->table, &g->range);
+		g->range.len = g->aborted_n = 0;
+		f->at_once = true;
+		return;
+	}
+	f->cold_records += g->range.warm ? 0 : g->range.len;
 	if (g->tiered && g->range.len == 0) {
 		f->awaited += want->max_bytes;
 		f->awaited_n++;
@@ -430,12 +452,16 @@ static void serve_follower(struct fetch *f, uint32_t i, const struct part_view *
 	}
 	if (!record_progress(f, i) || f->m->max_bytes == 0)
 		return;
+	g->has_bytes_left = f->m->wants_bytes_left;
+	if (g->has_bytes_left)
+		g->bytes_left = part_bytes_from(table, g->slot, want->offset);
 	f->at_once |= follower_has_news(f, want, v);
 	if (!want->recorded && want->offset < part_purge_offset(table, g->slot))
 		return;
 	bool missed = part_follower_missed_purge(table, g->slot, f->replica_id, want->offset);
+	bool wants_records = want->max_bytes > 0 || !fetch_is_copy(f);
 
-	if (!missed && (!throttled || replication_may_send(f->q->w)))
+	if (!missed && wants_records && (!throttled || replication_may_send(f->q->w)))
 		read_range(f, want, g, v);
 	if (missed || part_follower_missed_purge(table, g->slot, f->replica_id, want->offset))
 		restart_follower(f, g, v);
@@ -558,7 +584,7 @@ void fetch_read_partitions(struct fetch *f)
 	uint64_t affordable = q->conn ? q->w->env->net->calls->answer_max(q->conn->nc) / 16 : 0;
 	struct api_place place = { .known = false };
 
-	f->bytes = f->there = f->cold = f->awaited = f->copied = f->awaited_n = 0;
+	f->bytes = f->there = f->cold = f->cold_records = f->awaited = f->copied = f->awaited_n = 0;
 	f->at_once = f->again = false;
 	f->copy_max = (uint32_t)min(affordable, FETCH_COPY_BYTES);
 	if (q->version < FETCH_FIRST_BATCH_VERSION)

@@ -21,6 +21,8 @@ struct fetch {
 	uint64_t bytes;			/* found by the last look */
 	uint64_t there;			/* of what was asked for, with what did not fit (trap 49) */
 	uint64_t cold;			/* that the last look has the disk bring, to see more in the next one */
+	uint64_t cold_records;		/* of `bytes`, those that are not in the page cache */
+	uint64_t cold_max;		/* the limit of both */
 	uint64_t awaited;		/* asked for in the tiered partitions whose data is on its way, */
 	uint32_t awaited_n;		/* and their number */
 	bool at_once;			/* it met an error, a divergence or tiered records */
@@ -43,5 +45,16 @@ bool fetch_is_worth_a_look(struct fetch *f, struct fetch_want *want);
 
 /* api_fetch.c: has the disk bring the range into the page cache. hold: release it then. False: no memory. */
 bool fetch_warm_up(struct fetch *f, const struct fetch_want *want, const struct fetch_got *g, bool hold);
+
+/* ---- fetch_budget.c ---- */
+
+/* The request is a follower's, for replicas that no producer waits for (docs/internals/budget.md). */
+bool fetch_is_copy(const struct fetch *f);
+/* Lowers max_bytes, and sets cold_max. */
+void fetch_limit_to_budget(struct fetch *f);
+/* Returns the milliseconds that the follower has to wait after this response; 0 for any other Fetch. */
+uint32_t fetch_pay_for_copy(const struct fetch *f);
+/* Chooses the lane and the length of a DISK_WARM. */
+void fetch_plan_cold_read(const struct fetch *f, bool is_for_header, struct disk_op *op);
 
 #endif
