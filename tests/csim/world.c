@@ -331,11 +331,11 @@ void world_run(uint64_t seed, struct result *result)
 	sim_init(&world.sim, seed);
 	random_seed(seed);
 	mirrors_choose(seed);
+	world.limits_volumes = seed >= VOLUMES_FIRST_SEED && seed < VOLUMES_END_SEED;
 	trial_choose(seed);
 	letters_choose(seed);
 	backups.is_used = seed >= BACKUPS_FIRST_SEED && seed < 2 * BACKUPS_FIRST_SEED;
 	backups.misses_tombstones = backups.is_used && seed % 20 == 13;
-	world.limits_volumes = seed >= VOLUMES_FIRST_SEED && seed < VOLUMES_END_SEED;
 	world.purges_alone = seed % 4 == 2 && !mirrors.is_used && !backups.is_used;
 	world.has_streams_group = seed % 3 == 1;	/* not drawn, so that the other seeds stay as they are */
 	sim_at(&world.sim, &progress, PROGRESS_US);	/* allocates the event queue outside of any process */

@@ -53,6 +53,9 @@ static void disconnect(struct source *s)
 {
 	kafka_client_free(s->records);
 	kafka_client_free(s->reports);
+	kafka_client_free(s->copier.client);
+	mem_free(s->copier.queue);
+	s->copier = (struct copier){ .is_measured = s->copier.is_measured };
 	s->records = s->reports = NULL;
 	s->fetching = s->reporting = s->takes_durable_offsets = s->reconnected = false;
 	s->session_id = s->session_epoch = 0;
@@ -79,6 +82,7 @@ static void connect_source(struct source *s, bool self_changed)
 
 	s->records = inter_broker_client(env, s->fetcher->image, s->id, client_id, bytes_max);
 	s->reports = inter_broker_client(env, s->fetcher->image, s->id, client_id, bytes_max);
+	s->copier.client = inter_broker_client(env, s->fetcher->image, s->id, client_id, bytes_max);
 	if (!s->records)
 		env->log(env, LOG_ERROR, "a leader does not advertise the listener that brokers replicate over",
 			 inter_broker_listener(env), "Give all brokers the listener of inter.broker.listener.name.");
@@ -156,6 +160,10 @@ static void begin_following(struct source *s, struct replica *r, const struct im
 	s->gained = true;
 	source_touch(r);
 	part_wait(f->env->table, r->slot);
+	part_set_copy_progress(f->env->table, r->slot, (struct part_copy_progress){ 0 });
+	/* It may be far behind, and in-sync replicas would wait for the leader's disk with it (COPY-1). */
+	if (!image_in_sync(part, f->env->node_id))
+		copy_begin(r);
 }
 
 static void follow(struct fetcher *f, const struct image_topic *topic, int32_t partition, const struct image_part *part)
@@ -179,6 +187,9 @@ static void follow(struct fetcher *f, const struct image_topic *topic, int32_t p
 	if (in_sync != r->in_sync)
 		stall_note_progress(f, r);
 	r->in_sync = in_sync;
+	r->is_below_min_isr = part->isr_n < image_min_isr(topic, part);
+	if (r->is_copy && in_sync)
+		copy_end(r);
 	r->throttled = throttled;
 	r->image_gen = f->image_gen;
 	slot_list_add(&s->slots, part->slot);
@@ -207,10 +218,13 @@ static void follow_image(struct fetcher *f)
 			source_forget(r);
 			r->source = NULL;
 			stall_note_progress(f, r);
+			part_set_copy_progress(f->env->table, r->slot, (struct part_copy_progress){ 0 });
 			part_unwait(f->env->table, r->slot);
 		}
-	for (struct source *s = f->sources; s; s = s->next)
+	for (struct source *s = f->sources; s; s = s->next) {
 		source_drop_lost(s);
+		copy_review(s);
+	}
 	drop_unused_sources(f);
 }
 
@@ -316,8 +330,10 @@ int fetcher_start(struct role_env *env)
 	f->backoff_max_us = (uint64_t)conf_int(env->conf, "replica.fetch.backoff.ms") * 1000;
 	f->stall_us = 2000 * (uint64_t)min(lag_ms, INT32_MAX);
 	for (uint32_t slot = 0; slot < part_slots_end(env->table); slot++)	/* of the fetcher before this one */
-		if (is_own_slot(f, slot))
+		if (is_own_slot(f, slot)) {
 			part_set_stall(env->table, slot, (struct part_stall){ PART_NOT_STALLED, 0 });
+			part_set_copy_progress(env->table, slot, (struct part_copy_progress){ 0 });
+		}
 	f->timer = (struct loop_timer){ .fire = on_timer, .user = f };
 	arena_init(&f->arena, ARENA_CHUNK, ARENA_MAX);
 	env->loop->calls->turn_hook(env->loop, on_turn, f);

@@ -2,9 +2,9 @@
  * fetcher.h - a fetcher process: copies the leaders' logs into its share of this broker's follower replicas
  * (ipc/fetchers.h). Entry points are in role.h.
  *
- * There are two connections to each leader. One carries an incremental Fetch of all partitions that it leads, which
+ * There are three connections to each leader. One carries an incremental Fetch of the partitions that it leads, which
  * waits there for records. It also tells what is durable when it is sent. What becomes durable while it waits is
- * reported on the other, as a Fetch with max_bytes = 0.
+ * reported on the second, as a Fetch with max_bytes = 0. The third is for replicas that are far behind (copy.c).
  *
  *   FETCH-1  one Fetch is outstanding on a connection, and a response is applied only to the leader epoch, truncation
  *            generation and log end that its request named;
@@ -27,6 +27,7 @@
 #include "wire/batch.h"
 #include "wire/kafka_gen.h"
 
+#define FETCHER_VERSION 16		/* of Fetch */
 #define FETCHER_TICK_US 1000000		/* everything is checked this often, in case a wakeup was lost */
 #define FETCHER_BULK_BYTES 15000	/* more than any one packet */
 
@@ -48,6 +49,48 @@ struct flow {				/* how one connection to a leader responds */
 	uint64_t slack_us;		/* of a slow leader or link: how much later it may come than others */
 };
 
+struct fetch_builder {
+	struct fetch_request m;
+	struct fetch_request_fetch_partition *partitions;	/* the next free ones */
+	int32_t *forgotten;
+};
+
+struct copy_state {			/* of a replica that is a copy */
+	bool is_requested;		/* the outstanding request of its source's copier names it */
+	bool wants_records;		/* in that request */
+	uint64_t bytes_left;
+	uint64_t measured_us;		/* when the leader last told bytes_left; 0: it is not known */
+	uint64_t inflow_bytes_per_s;	/* that producers add to the leader's log */
+	uint64_t skip_until_us;
+};
+
+struct copy_rank {
+	uint64_t bytes_left;
+	uint32_t slot;
+	bool is_urgent;
+};
+
+struct copier {				/* the copies from one leader */
+	struct kafka_client *client;
+	struct flow flow;
+	uint32_t partial_bytes;		/* of the response that was arriving at the last tick of links.c */
+	struct copy_rank *queue;
+	uint32_t queue_n, queue_capacity;
+	bool is_sorted;			/* the queue has exactly the source's copies, in their order */
+	bool is_fetching, is_failing;
+	bool measures;			/* the outstanding request asks for bytes_left */
+	bool is_measured;		/* the leader tells bytes_left; one of 0.7.0 or earlier does not */
+	uint64_t unbudgeted_bytes;	/* of the outstanding request */
+	uint64_t due_us;		/* there is nothing to ask for before this time */
+	uint64_t open_us;		/* the budgets of both brokers allow the next piece from this time on */
+	uint64_t retry_us, backoff_us;
+	uint64_t progress_us;		/* when a copy last stored records */
+	uint64_t inflow_bytes_per_s;	/* of the copy whose turn it is */
+	uint64_t credit_bytes, credited_us;	/* COPY-3: that inflow, summed up to that time */
+	uint64_t gained_bytes, gained_since_us;	/* received beyond the credit */
+	uint64_t gain_bytes_per_s;	/* a moving average; 0: not known */
+};
+
 struct replica {			/* a follower replica; one for each slot of the table */
 	struct source *source;		/* NULL: the slot is not followed */
 	uint32_t slot;
@@ -55,6 +98,9 @@ struct replica {			/* a follower replica; one for each slot of the table */
 	int32_t partition, leader_epoch;
 	struct part_conf conf;
 	bool in_sync, unclean_election;
+	bool is_below_min_isr;		/* its partition */
+	bool is_copy;			/* copy.c fetches for it, and source.c does not */
+	struct copy_state copy;
 	bool throttled;			/* it is not in sync, and follower.replication.throttled.replicas has it */
 	uint64_t image_gen;		/* that listed it last */
 	bool in_session;		/* the leader's session has it, with the next four */
@@ -84,6 +130,7 @@ struct source {				/* a broker that leads partitions which this one follows */
 	int32_t id;
 	int64_t epoch;			/* of its registration */
 	struct kafka_client *records, *reports;	/* NULL: it has no address */
+	struct copier copier;
 	struct slot_list slots;		/* grouped by topic */
 	/* Those that the next request of each kind has to consider. An idle replica is in neither. */
 	struct slot_list to_fetch, to_report;
@@ -153,6 +200,15 @@ struct replica *fetcher_find_replica(struct source *s, const struct uuid *topic_
 /* ---- source.c ---- */
 
 void slot_list_add(struct slot_list *list, uint32_t slot);
+void flow_note_response(struct flow *flow, uint64_t now);
+/* For at most so many partitions. The request is valid until the next one begins. */
+void source_begin_request(struct source *s, struct fetch_builder *b, uint32_t partitions);
+/* Adds the end of the replica's log to the request, and remembers it for the response (FETCH-1). */
+struct fetch_request_fetch_partition *source_add_position(struct fetch_builder *b, struct replica *r,
+							  const struct part_view *v, const struct part_history *history);
+int32_t source_response_bytes_max(const struct source *s);
+/* The records of a response that came at began_us have been appended. */
+void source_note_stored(struct source *s, uint64_t bytes, uint64_t began_us);
 /* The replica may have changed, so that the leader has to be told. */
 void source_touch(struct replica *r);
 /* The same for all of its replicas. */
@@ -163,19 +219,32 @@ void source_forget(struct replica *r);
 void source_drop_lost(struct source *s);
 /* Has the leader respond to the outstanding Fetch at once, so that the next one can name further partitions. */
 void source_interrupt_fetch(struct source *s);
-/* Sends whichever of the two requests is due. */
+/* Sends whichever requests are due. */
 void source_send_requests(struct source *s);
 /* Each closes a connection that may be dead. What was outstanding is sent again on a new one. */
 void source_reconnect_records(struct source *s);
 void source_reconnect_reports(struct source *s);
 
+/* ---- copy.c ---- */
+
+void copy_begin(struct replica *r);
+void copy_end(struct replica *r);
+/* The source's replicas or their settings may have changed. */
+void copy_review(struct source *s);
+void copy_send_if_due(struct source *s, uint64_t now_us);
+/* Gives up the outstanding request, whose connection may be dead. */
+void copy_reconnect(struct source *s);
+
 /* ---- replica.c ---- */
+
+enum replica_position { REPLICA_UNKNOWN, REPLICA_BEHIND, REPLICA_CAUGHT_UP };	/* to the leader's high watermark */
 
 /* True, with its view: the replica can be fetched for now. Otherwise it has a time to try again. */
 bool replica_is_ready(struct fetcher *f, struct replica *r, struct part_view *ret);
 /* What the leader compares with its own log (HISTORY-1). False: not yet, and the replica has a time to try again. */
 bool replica_read_history(struct fetcher *f, struct replica *r, const struct part_view *v, struct part_history *ret);
-void replica_apply_response(struct fetcher *f, struct replica *r, const struct fetch_response_partition_data *data);
+enum replica_position replica_apply_response(struct fetcher *f, struct replica *r,
+					     const struct fetch_response_partition_data *data);
 /* Stores what the leader said of high watermark and log start, if that is still to do. */
 void replica_adopt_offsets(struct fetcher *f, struct replica *r);
 /* The tier process empties the replica, with the epochs and producers of the tier's end. */

@@ -118,6 +118,23 @@ static void check_reports_connection(struct source *s)
 	source_reconnect_reports(s);
 }
 
+/* True: the leader has to be probed. A request that was silent gets twice the time, in case it is merely slow. */
+static bool check_copies_connection(struct source *s)
+{
+	struct fetcher *f = s->fetcher;
+	struct copier *c = &s->copier;
+
+	if (is_receiving(c->client, &c->partial_bytes, f->timeout_ms)) {
+		s->carried_bulk = true;
+		c->flow.due_us = fetcher_now_us(f);
+	}
+	if (c->is_fetching && f->excused_ticks == 0 && is_silent(f, &c->flow)) {
+		c->flow.slack_us = 2 * (fetcher_now_us(f) - c->flow.due_us);
+		copy_reconnect(s);
+	}
+	return c->is_failing && s->slots.n > 0;
+}
+
 /* ---- probes ---- */
 
 static uint32_t probe_timeout_ms(const struct fetcher *f)
@@ -224,7 +241,9 @@ static bool watch_overdue_leaders(struct fetcher *f)
 		else
 			s->silent_ticks += f->excused_ticks == 0;
 		s->responded = false;
-		if (links_overdue_ticks(s) > 0 && image_broker_by_id(f->image, s->id, &b) && !b.fenced) {
+		bool is_overdue = check_copies_connection(s) || links_overdue_ticks(s) > 0;
+
+		if (is_overdue && image_broker_by_id(f->image, s->id, &b) && !b.fenced) {
 			watch_link(f, &b);
 			any = true;
 		}

@@ -249,7 +249,8 @@ static int flush_batches(struct appender *a)
 	int err = part_append_replicated(env->table, a->r->slot, &a->r->topic_id, a->r->partition, a->r->leader_epoch,
 					 &a->r->conf, a->f->batches, n, cluster_now_ms(env), &done);
 
-	if (a->r->conf.durability == PART_REPLICATED && (done.wake_mask & storage)) {	/* nobody waits for the sync */
+	/* Nobody waits for the sync. But a copy waits for its backlog, which must be counted in time. */
+	if (a->r->conf.durability == PART_REPLICATED && !a->r->is_copy && (done.wake_mask & storage)) {
 		bell_note(env->bells, a->r->slot);
 		done.wake_mask &= ~storage;
 	}
@@ -362,7 +363,7 @@ static void apply_records(struct fetcher *f, struct replica *r, const struct par
 	r->was_compared = true;
 	int err = append_records(&a, data->records, &base);
 
-	if (data->records.len > 0) {
+	if (data->records.len > 0 && !r->is_copy) {
 		r->received_bytes = (uint32_t)data->records.len;
 		pacing_count(&r->received, r->received_bytes, fetcher_now_us(f));
 	}
@@ -394,7 +395,17 @@ static void apply_records(struct fetcher *f, struct replica *r, const struct par
 	replica_adopt_offsets(f, r);
 }
 
-void replica_apply_response(struct fetcher *f, struct replica *r, const struct fetch_response_partition_data *data)
+static enum replica_position find_position(struct fetcher *f, struct replica *r, int64_t high_watermark)
+{
+	struct part_view v;
+
+	if (!replica_is_ready(f, r, &v))
+		return REPLICA_UNKNOWN;
+	return v.end >= high_watermark ? REPLICA_CAUGHT_UP : REPLICA_BEHIND;
+}
+
+enum replica_position replica_apply_response(struct fetcher *f, struct replica *r,
+					     const struct fetch_response_partition_data *data)
 {
 	struct part_view v;
 
@@ -425,5 +436,7 @@ void replica_apply_response(struct fetcher *f, struct replica *r, const struct f
 		truncate_diverged(f, r, &v, data);
 	} else {
 		apply_records(f, r, &v, data);
+		return find_position(f, r, data->high_watermark);
 	}
+	return REPLICA_UNKNOWN;
 }

@@ -12,19 +12,12 @@
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
-#define FETCH_VERSION 16
 #define BACKOFF_MIN_US 5000
 #define BEHIND_US 5000			/* between looks at whether the disk has caught up */
 #define WARN_AFTER_US 5000000		/* a leader that has died is replaced long before */
 #define STORE_US 10000			/* of one response; all others wait meanwhile */
 #define SHARE_MIN_BYTES (1U << 20)
 #define SLACK_FACTOR 4			/* a response may be so many times as late as the last one was */
-
-struct builder {
-	struct fetch_request m;
-	struct fetch_request_fetch_partition *partitions;	/* the next free ones */
-	int32_t *forgotten;
-};
 
 void slot_list_add(struct slot_list *list, uint32_t slot)
 {
@@ -78,12 +71,12 @@ void source_drop_lost(struct source *s)
 	keep_own_slots(s, &s->to_report);
 }
 
-static void note_response(struct flow *flow, uint64_t now)
+void flow_note_response(struct flow *flow, uint64_t now)
 {
 	flow->slack_us = now > flow->due_us ? SLACK_FACTOR * (now - flow->due_us) : 0;
 }
 
-static void begin_request(struct source *s, struct builder *b, uint32_t partitions)
+void source_begin_request(struct source *s, struct fetch_builder *b, uint32_t partitions)
 {
 	struct fetcher *f = s->fetcher;
 
@@ -98,7 +91,7 @@ static void begin_request(struct source *s, struct builder *b, uint32_t partitio
 	must(b->m.topics && b->m.forgotten_topics_data && b->partitions && b->forgotten);
 }
 
-static struct fetch_request_fetch_partition *add_partition(struct builder *b, const struct replica *r, int64_t offset)
+static struct fetch_request_fetch_partition *add_partition(struct fetch_builder *b, const struct replica *r, int64_t offset)
 {
 	struct fetch_request_fetch_partition *p = b->partitions++;
 
@@ -113,7 +106,7 @@ static struct fetch_request_fetch_partition *add_partition(struct builder *b, co
 	return p;
 }
 
-static void forget_partition(struct builder *b, struct partition_id id)
+static void forget_partition(struct fetch_builder *b, struct partition_id id)
 {
 	struct fetch_request_forgotten_topic *v = b->m.forgotten_topics_data;
 	int32_t *n = &b->m.forgotten_topics_data_n;
@@ -164,6 +157,12 @@ static void adjust_share(struct fetcher *f, uint64_t bytes, uint64_t took_us)
 	f->share_bytes = max(f->share_bytes, SHARE_MIN_BYTES);
 }
 
+void source_note_stored(struct source *s, uint64_t bytes, uint64_t began_us)
+{
+	s->carried_bulk |= bytes >= FETCHER_BULK_BYTES;
+	adjust_share(s->fetcher, bytes, fetcher_now_us(s->fetcher) - began_us);
+}
+
 static void on_records(void *ctx, int err, const void *response)
 {
 	const struct fetch_response *m = response;
@@ -179,7 +178,7 @@ static void on_records(void *ctx, int err, const void *response)
 	s->backoff_us = s->failing_since_us = 0;
 	s->warned = s->reconnected = false;
 	s->responded = true;
-	note_response(&s->records_flow, began_us);
+	flow_note_response(&s->records_flow, began_us);
 	s->takes_durable_offsets |= m->takes_durable_offsets;
 	s->session_id = m->session_id;
 	s->session_epoch = m->session_id == 0 ? 0 : s->session_epoch == INT32_MAX ? 1 : s->session_epoch + 1;
@@ -197,13 +196,13 @@ static void on_records(void *ctx, int err, const void *response)
 
 			if (r && r->in_session) {
 				source_touch(r);
-				replica_apply_response(f, r, data);
+				if (replica_apply_response(f, r, data) == REPLICA_BEHIND && !r->in_sync)
+					copy_begin(r);
 				bytes += (uint64_t)max(data->records.len, 0);
 			}
 			bell_beat(f->env->bells, fetcher_now_us(f) / 1000);
 		}
-	s->carried_bulk |= bytes >= FETCHER_BULK_BYTES;
-	adjust_share(f, bytes, fetcher_now_us(f) - began_us);
+	source_note_stored(s, bytes, began_us);
 }
 
 static enum pacing read_pacing(const struct fetcher *f)
@@ -235,8 +234,35 @@ static bool may_skip_tiered_records(const struct fetcher *f, const struct replic
 	       topic.conf.tiered;
 }
 
+struct fetch_request_fetch_partition *source_add_position(struct fetch_builder *b, struct replica *r,
+							  const struct part_view *v, const struct part_history *history)
+{
+	struct fetcher *f = r->source->fetcher;
+
+	if (v->end == v->local_log_start && v->end < v->tier_end && v->tier_start < v->tier_end &&
+	    may_skip_tiered_records(f, r))
+		replica_ask_for_tier_end(f, r);	/* it copies meanwhile, in case the store is away */
+	struct fetch_request_fetch_partition *p = add_partition(b, r, max(r->fetch_from, v->end));
+
+	p->last_fetched_epoch = v->end > v->local_log_start ? v->last_epoch : -1;
+	p->last_epoch_id = history->epoch_id;
+	p->last_batch_digest = history->digest;
+	p->log_start_offset = v->log_start;
+	r->offset = v->end;
+	r->log_start = v->log_start;
+	r->generation = v->generation;
+	return p;
+}
+
+static void leave_out(const struct source *s, struct fetch_builder *b, struct replica *r)
+{
+	if (r->in_session && s->session_epoch != 0)
+		forget_partition(b, (struct partition_id){ r->topic_id, r->partition });
+	r->in_session = r->verified = false;
+}
+
 /* Adds the replica to the request if the leader's session does not have it as it is now. False: it is left out. */
-static bool request_replica(struct source *s, struct builder *b, struct replica *r, uint64_t now)
+static bool request_replica(struct source *s, struct fetch_builder *b, struct replica *r, uint64_t now)
 {
 	bool known = r->in_session && s->session_epoch != 0;
 	struct part_history history = { .digest = PART_DIGEST_NONE };
@@ -246,29 +272,22 @@ static bool request_replica(struct source *s, struct builder *b, struct replica 
 		r->retry_us = throttle_open_at(fetcher_throttle(s->fetcher));
 	if (r->retry_us <= now && pacing_holds(read_pacing(s->fetcher), &r->received, r->received_bytes, now))
 		pause_replica(s->fetcher, r, now);
-	r->in_session = replica_is_ready(s->fetcher, r, &v);
-	if (r->in_session && (!known || !r->verified || r->generation != v.generation))
-		r->in_session = replica_read_history(s->fetcher, r, &v, &history);
-	if (!r->in_session) {
-		if (known)
-			forget_partition(b, (struct partition_id){ r->topic_id, r->partition });
-		r->verified = false;
+	bool is_ready = replica_is_ready(s->fetcher, r, &v);
+
+	if (is_ready && (!known || !r->verified || r->generation != v.generation))
+		is_ready = replica_read_history(s->fetcher, r, &v, &history);
+	if (!is_ready) {
+		leave_out(s, b, r);
 		return false;
 	}
+	r->in_session = true;
 	r->verified &= r->generation == v.generation;
 	bool store_fails = part_store_fails(s->fetcher->env->table, r->slot, now);
 
 	if (known && r->verified && r->offset == v.end && r->log_start == v.log_start && r->store_fails == store_fails)
 		return true;
-	if (v.end == v.local_log_start && v.end < v.tier_end && v.tier_start < v.tier_end &&
-	    may_skip_tiered_records(s->fetcher, r))
-		replica_ask_for_tier_end(s->fetcher, r);	/* it copies meanwhile, in case the store is away */
-	struct fetch_request_fetch_partition *p = add_partition(b, r, max(r->fetch_from, v.end));
+	struct fetch_request_fetch_partition *p = source_add_position(b, r, &v, &history);
 
-	p->last_fetched_epoch = v.end > v.local_log_start ? v.last_epoch : -1;
-	p->last_epoch_id = history.epoch_id;
-	p->last_batch_digest = history.digest;
-	p->log_start_offset = v.log_start;
 	p->store_fails = r->store_fails = store_fails;
 	p->partition_max_bytes = s->fetcher->partition_bytes;
 
@@ -278,26 +297,25 @@ static bool request_replica(struct source *s, struct builder *b, struct replica 
 	r->session_durable = s->takes_durable_offsets ? p->durable_offset : -1;
 	if (s->takes_durable_offsets || !known)
 		r->reported_durable = r->session_durable;
-	r->offset = v.end;
-	r->log_start = v.log_start;
-	r->generation = v.generation;
 	return true;
 }
 
 /* The responses of all leaders fit into the half of the receive budget that large frames have. */
-static int32_t response_bytes_max(const struct fetcher *f)
+int32_t source_response_bytes_max(const struct source *s)
 {
+	const struct fetcher *f = s->fetcher;
+	uint64_t share = f->env->receive_bytes / 2 / f->sources_n / (s->copier.queue_n > 0 ? 2 : 1);
 	uint64_t bytes = (uint64_t)f->response_bytes;
 
 	if (f->share_bytes > 0 && f->share_bytes < bytes)
 		bytes = f->share_bytes;
-	if (f->env->receive_bytes > 0 && f->env->receive_bytes / 2 / f->sources_n < bytes)
-		bytes = f->env->receive_bytes / 2 / f->sources_n;
+	if (f->env->receive_bytes > 0 && share < bytes)
+		bytes = share;
 	return bytes > 0 ? (int32_t)bytes : 1;
 }
 
 /* FETCH-4. A full Fetch replaces the session anyway. */
-static void forget_lost_partitions(struct source *s, struct builder *b)
+static void forget_lost_partitions(struct source *s, struct fetch_builder *b)
 {
 	for (uint32_t i = 0; i < s->forgotten_n && s->session_epoch != 0; i++) {
 		struct partition_id id = s->forgotten[i];
@@ -316,11 +334,11 @@ static void send_fetch(struct source *s, uint64_t now)
 	uint64_t until = now + (uint64_t)f->wait_ms * 1000;
 	uint32_t kept = 0, left_out = 0;
 	bool unverified = false;
-	struct builder b;
+	struct fetch_builder b;
 
 	if (s->session_epoch == 0)
 		source_touch_all(s);
-	begin_request(s, &b, s->to_fetch.n + s->forgotten_n);
+	source_begin_request(s, &b, s->to_fetch.n + s->forgotten_n);
 	forget_lost_partitions(s, &b);
 	for (uint32_t i = 0; i < s->to_fetch.n; i++) {
 		struct replica *r = &f->replicas[s->to_fetch.v[i]];
@@ -328,13 +346,16 @@ static void send_fetch(struct source *s, uint64_t now)
 		if (r->follows_forgotten) {
 			r->follows_forgotten = false;
 			until = now;
+		} else if (r->is_copy) {
+			leave_out(s, &b, r);
+			left_out++;
 		} else if (request_replica(s, &b, r, now)) {
 			unverified |= !r->verified;
 		} else {
 			left_out++;
 			until = min(until, r->retry_us);
 		}
-		r->to_fetch = !r->verified || r->throttled;
+		r->to_fetch = !r->is_copy && (!r->verified || r->throttled);
 		if (r->to_fetch)
 			s->to_fetch.v[kept++] = r->slot;
 	}
@@ -343,17 +364,20 @@ static void send_fetch(struct source *s, uint64_t now)
 	if (left_out == s->slots.n) {
 		s->session_epoch = 0;
 		s->fetch_after_us = until;
+		/* No response will come that could end an earlier failure. The copies show whether the link works. */
+		if (kept == 0)
+			s->failing_since_us = 0;
 		return;
 	}
 	b.m.max_wait_ms = unverified || until <= now ? 0 : (int32_t)((until - now + 999) / 1000);
 	b.m.min_bytes = 1;
-	b.m.max_bytes = response_bytes_max(f);
+	b.m.max_bytes = source_response_bytes_max(s);
 	b.m.session_id = s->session_id;
 	b.m.session_epoch = s->session_epoch;
 	s->fetching = true;
 	s->fetch_waits = b.m.max_wait_ms > 0;
 	s->records_flow.due_us = now + (uint64_t)b.m.max_wait_ms * 1000;
-	kafka_client_send(s->records, KAFKA_FETCH, FETCH_VERSION, &b.m, f->timeout_ms + (uint32_t)b.m.max_wait_ms,
+	kafka_client_send(s->records, KAFKA_FETCH, FETCHER_VERSION, &b.m, f->timeout_ms + (uint32_t)b.m.max_wait_ms,
 			  on_records, s);
 }
 
@@ -400,7 +424,7 @@ static void on_reported(void *ctx, int err, const void *response)
 		s->report_after_us = fetcher_now_us(s->fetcher) + BACKOFF_MIN_US + s->backoff_us;
 		return;
 	}
-	note_response(&s->reports_flow, fetcher_now_us(s->fetcher));
+	flow_note_response(&s->reports_flow, fetcher_now_us(s->fetcher));
 	for (int32_t t = 0; t < m->responses_n; t++)
 		for (int32_t i = 0; i < m->responses[t].partitions_n; i++) {
 			const struct fetch_response_partition_data *data = &m->responses[t].partitions[i];
@@ -417,9 +441,9 @@ static void on_reported(void *ctx, int err, const void *response)
 static void send_report(struct source *s)
 {
 	struct fetcher *f = s->fetcher;
-	struct builder b;
+	struct fetch_builder b;
 
-	begin_request(s, &b, s->to_report.n);
+	source_begin_request(s, &b, s->to_report.n);
 	for (uint32_t i = 0; i < s->to_report.n; i++) {
 		struct replica *r = &f->replicas[s->to_report.v[i]];
 		struct part_view v;
@@ -437,7 +461,7 @@ static void send_report(struct source *s)
 	b.m.max_bytes = 0;
 	s->reporting = true;
 	s->reports_flow.due_us = fetcher_now_us(f);
-	kafka_client_send(s->reports, KAFKA_FETCH, FETCH_VERSION, &b.m, f->timeout_ms, on_reported, s);
+	kafka_client_send(s->reports, KAFKA_FETCH, FETCHER_VERSION, &b.m, f->timeout_ms, on_reported, s);
 }
 
 void source_reconnect_reports(struct source *s)
@@ -460,6 +484,7 @@ void source_send_requests(struct source *s)
 		send_fetch(s, now);
 	if (!s->fetching)
 		fetcher_wake_at(f, behind ? now + BEHIND_US : s->fetch_after_us);
+	copy_send_if_due(s, now);
 	if (s->reporting || s->to_report.n == 0)
 		return;
 	if (now >= s->report_after_us)

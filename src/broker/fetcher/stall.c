@@ -15,7 +15,7 @@ static enum part_stall_reason find_reason(struct fetcher *f, const struct replic
 		return PART_STALL_DISK_FULL;
 	if (r->obstacle != PART_STALL_TRUNCATING && part_slot_state(f->env->table, r->slot) != PART_ONLINE)
 		return PART_STALL_NOT_OPEN;
-	if (!r->source->records || r->source->failing_since_us != 0)
+	if (!r->source->records || r->source->failing_since_us != 0 || r->source->copier.is_failing)
 		return PART_STALL_UNREACHABLE;
 	if (r->obstacle != PART_NOT_STALLED)
 		return r->obstacle;
@@ -58,13 +58,26 @@ void stall_note_progress(struct fetcher *f, struct replica *r)
 	r->stalled = false;
 }
 
+/* COPY-2: a copy that only waits for its turn is not stalled while those before it make progress. */
+static void follow_queue(struct fetcher *f, struct replica *r)
+{
+	bool waits = r->is_copy && r->copy.measured_us != 0 && r->retry_us == 0 && r->obstacle == PART_NOT_STALLED;
+	bool had_turn = r->copy.skip_until_us + FETCHER_TICK_US > fetcher_now_us(f);
+
+	if (waits && !had_turn && r->source->copier.progress_us > r->progress_us)
+		stall_note_progress(f, r);
+}
+
 void stall_check_replicas(struct fetcher *f)
 {
 	uint64_t now = fetcher_now_us(f);
 	uint32_t logged = 0;
 
 	for (struct replica *r = f->replicas; r && r < array_end(f->replicas, f->replicas_n); r++) {
-		if (!r->source || r->in_sync || now - r->progress_us < f->stall_us)
+		if (!r->source || r->in_sync)
+			continue;
+		follow_queue(f, r);
+		if (now < r->progress_us + f->stall_us)
 			continue;
 		struct part_stall stall = { find_reason(f, r), (uint32_t)((now - r->progress_us) / 1000000) };
 		char hint[200];

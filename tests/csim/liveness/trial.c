@@ -7,6 +7,7 @@
 
 #define SEEDS_PER_TRIAL 7
 #define SEEDS_PER_REPLICATION_TRIAL 21
+#define SEEDS_PER_COPY_TRIAL 5
 #define FIRST_REPLICATION_SEED 10	/* no multiple of SEEDS_PER_TRIAL */
 
 enum trial_kind trial;
@@ -15,7 +16,7 @@ bool trial_loses_all_replicas;
 static bool has_own_topic(void)
 {
 	return trial == TRIAL_HANDOVER || trial == TRIAL_THIN_LINKS || trial == TRIAL_CHANGES ||
-	       trial == TRIAL_SLOW_FOLLOWERS;
+	       trial == TRIAL_SLOW_FOLLOWERS || trial == TRIAL_COPY;
 }
 
 static bool cuts_power(void)
@@ -41,6 +42,8 @@ void trial_choose(uint64_t seed)
 		trial = kinds[seed / SEEDS_PER_TRIAL % (sizeof kinds / sizeof kinds[0])];
 	if (seed % SEEDS_PER_REPLICATION_TRIAL == FIRST_REPLICATION_SEED && seed < BACKUPS_FIRST_SEED)
 		trial = (enum trial_kind)(TRIAL_DEAD_CONNECTION + seed / SEEDS_PER_REPLICATION_TRIAL % 3);
+	if (world.limits_volumes && seed % SEEDS_PER_COPY_TRIAL == 0)
+		trial = TRIAL_COPY;
 	mirrors.is_used &= !has_own_topic() && trial != TRIAL_ADVICE;
 }
 
@@ -76,6 +79,8 @@ void trial_start(void)
 		power_start();
 	else if (trial == TRIAL_HANDOVER)
 		handovers_start();
+	else if (trial == TRIAL_COPY)
+		copy_trial_start();
 	else
 		overload_start();
 }
@@ -84,6 +89,8 @@ const char *trial_unfinished(void)
 {
 	if (cuts_power())
 		return power_unfinished();
+	if (trial == TRIAL_COPY)
+		return copy_trial_unfinished();
 	return trial == TRIAL_HANDOVER ? handovers_unfinished() : overload_unfinished();
 }
 

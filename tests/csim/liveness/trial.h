@@ -8,6 +8,7 @@
  *   advice.c     an operator who does as health says
  *   overload.c   thin links, a low CPU limit, a suspension, slow disks
  *   replication.c  a dead connection, changes of partitions, slow followers; under the checks of overload.c
+ *   copy.c       a follower catches up, in every fifth seed with limited volumes
  *   burst.c      a producer with acks=1
  */
 #ifndef CSIM_TRIAL_H
@@ -20,6 +21,7 @@ enum trial_kind {
 	TRIAL_POWER,
 	TRIAL_ADVICE,			/* the same, and the last host to fail has the only copy */
 	TRIAL_HANDOVER,
+	TRIAL_COPY,
 	TRIAL_THIN_LINKS,
 	TRIAL_LOW_CPU,
 	TRIAL_SUSPENSION,
@@ -72,6 +74,11 @@ void replication_check(void);
 void replication_follow_quorum(void);
 /* True: nothing of the trial is left. */
 bool replication_end(void);
+
+/* ---- copy.c ---- */
+
+void copy_trial_start(void);
+const char *copy_trial_unfinished(void);
 
 /* ---- burst.c ---- */
 
