@@ -218,6 +218,10 @@ static int32_t restore_preferred_leader(struct planner *k, const struct meta_par
 	if (b->cut_off || !partition_is_as_well_connected(p, k->m, preferred))
 		return -1;
 
+	/* Its producers would share a volume with the copies, which would then get less of it (COPY-5). */
+	if (b->is_copying)
+		return -1;
+
 	/* auto.leader.rebalance.enable is off. */
 	if (b->details.rebalance_delay_ms < 0)
 		return -1;

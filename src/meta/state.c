@@ -651,11 +651,13 @@ static int apply_disk(struct meta_broker *b, const struct meta_change *c)
 	int rc = c->deleted ? OK : format_of(&r);
 	int64_t state = c->deleted ? META_DISK_OK : mp_int(&r);
 	bool recovering = !c->deleted && !mp_end(&r) && mp_bool(&r);	/* earlier releases do not say */
+	bool is_copying = !c->deleted && !mp_end(&r) && mp_bool(&r);
 
 	if (rc != OK || r.bad)
 		return rc != OK ? rc : E_BAD;
 	b->disk = state >= 0 && state <= META_DISK_FAILING ? (enum meta_disk)state : META_DISK_BUSY;
 	b->disk_recovering = recovering;
+	b->is_copying = is_copying;
 	return OK;
 }
 

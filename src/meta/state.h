@@ -208,6 +208,7 @@ struct meta_broker {
 	bool kept_out;			/* its log directory is from another history (RESTORE-3) */
 	enum meta_disk disk;
 	bool disk_recovering;		/* it still counts as slow, but its last samples were good */
+	bool is_copying;		/* its volume is busy with replicas that catch up (COPY-5) */
 	struct meta_ids unreachable;	/* as it reports; see links.h for these three */
 	uint32_t broken_links;
 	bool cut_off;

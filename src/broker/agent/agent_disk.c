@@ -6,6 +6,7 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "broker/agent/agent.h"
+#include "ipc/volume_load.h"
 #include "part/recovery/damage.h"
 
 #define PATH_BYTES 64
@@ -22,7 +23,8 @@ static uint32_t count_failed_replicas(struct part_table *table)
 	return n;
 }
 
-static bool are_other_disks_well(const struct agent *a)
+/* Of the other brokers that run; 0 if there are none. */
+static uint32_t find_percent_of_good_disks(const struct agent *a)
 {
 	uint32_t others = 0, well = 0;
 
@@ -34,7 +36,12 @@ static bool are_other_disks_well(const struct agent *a)
 		others++;
 		well += b->disk == META_DISK_OK;
 	}
-	return 2 * well > others;
+	return others > 0 ? 100 * well / others : 0;
+}
+
+static bool is_copying(struct agent *a)
+{
+	return agent_now_us(a) < atomic_load(&bell_volume_load(a->env->bells)->copying_until_us);
 }
 
 static void log_state(struct agent *a, enum meta_disk state, const struct disk_sample *sample)
@@ -81,7 +88,8 @@ static void take_sample(struct agent_disk *watch, struct agent *a, uint64_t slow
 		.appended_bytes_per_s = (counts.append_bytes - watch->appended_bytes) * 1000 / (2 * slow_ms),
 		.failed_replicas = count_failed_replicas(env->table),
 		.is_saturated = atomic_load(bell_word(env->bells, BELL_SATURATION)) != BELL_HAS_ROOM,
-		.are_others_well = are_other_disks_well(a),
+		.are_others_well = find_percent_of_good_disks(a) > 50,
+		.is_copying = is_copying(a),
 	};
 
 	watch->was_idle = counts.append_bytes == watch->appended_bytes;
@@ -93,6 +101,21 @@ static void take_sample(struct agent_disk *watch, struct agent *a, uint64_t slow
 	atomic_store(bell_word(env->bells, BELL_DISK_PROBE_US), sample.probe.waited_us);
 	if ((state >= META_DISK_SLOW) != (before >= META_DISK_SLOW) || (state == META_DISK_FAILING && before != state))
 		log_state(a, state, &sample);
+}
+
+static void poll_lag(struct agent_disk *watch, struct agent *a, uint64_t slow_ms)
+{
+	const struct volume_load *load = bell_volume_load(watch->env->bells);
+	enum meta_disk before = watch->health.state;
+	struct disk_lag lag = {
+		.sync_ms = atomic_load(&load->sync_lag_us) / 1000,
+		.follower_sync_ms = atomic_load(&load->follower_sync_lag_us) / 1000,
+		.are_all_others_well = find_percent_of_good_disks(a) == 100,
+	};
+
+	disk_health_add_lag(&watch->health, &lag, slow_ms);
+	if (before < META_DISK_SLOW && watch->health.state == META_DISK_SLOW)
+		log_state(a, META_DISK_SLOW, &(struct disk_sample){ .probe.waited_us = lag.sync_ms * 1000 });
 }
 
 static void on_announced(void *ctx, int err, int64_t zxid, const struct q_op_result *results, uint32_t n)
@@ -107,12 +130,13 @@ static void announce_state(struct agent_disk *watch, struct agent *a)
 {
 	const struct meta_broker *self = meta_broker(a->m, a->env->node_id);
 	enum meta_disk state = watch->health.state;
-	bool recovering = disk_health_is_recovering(&watch->health);
+	bool recovering = disk_health_is_recovering(&watch->health), copying = is_copying(a);
 
 	if (watch->announcing || !a->q || q_state(a->q) != Q_READY || !a->registered || !self ||
-	    (self->disk == state && self->disk_recovering == recovering))
+	    (self->disk == state && self->disk_recovering == recovering && self->is_copying == copying))
 		return;
-	const uint8_t value[] = { 0x93, META_FORMAT, (uint8_t)state, recovering ? 0xc3 : 0xc2 };	/* in msgpack */
+	/* In msgpack. Earlier releases ignore the members that they do not know. */
+	const uint8_t value[] = { 0x94, META_FORMAT, (uint8_t)state, recovering ? 0xc3 : 0xc2, copying ? 0xc3 : 0xc2 };
 	char path[PATH_BYTES];
 	struct text t = text_open(path, sizeof path);
 
@@ -121,9 +145,9 @@ static void announce_state(struct agent_disk *watch, struct agent *a)
 	text_add(&t, "/disk");
 	struct q_op op = { .kind = Q_SET, .path = str_of(path), .value = { value, sizeof value }, .version = -1 };
 
-	if (state == META_DISK_OK) {
+	if (state == META_DISK_OK && !copying) {
 		op.kind = Q_DELETE;
-	} else if (self->disk == META_DISK_OK) {
+	} else if (self->disk == META_DISK_OK && !self->is_copying) {
 		op.kind = Q_CREATE;
 		op.flags = Q_EPHEMERAL;
 	}
@@ -145,10 +169,10 @@ static void on_timer(struct loop_timer *timer)
 
 	if (a->m->brokers_n > 1 && (is_sample_due || !watch->was_idle || watch->health.state != META_DISK_OK))
 		poll_probe(watch);
-	if (!is_sample_due)
-		return;
-	if (a->m->brokers_n > 1)
+	if (a->m->brokers_n > 1 && is_sample_due)
 		take_sample(watch, a, slow_ms);
+	if (a->m->brokers_n > 1)
+		poll_lag(watch, a, slow_ms);
 	else
 		watch->health = (struct disk_health){ 0 };
 	atomic_store(bell_word(env->bells, BELL_DISK_STATE), watch->health.state);

@@ -89,19 +89,17 @@ static bool may_be_cut_off(const struct scan *s, const struct meta_part *p, cons
 	       (heard_ms < 2 * s->reports_ms && partition_better_connected_leader(p, s->a->m) >= 0);
 }
 
-/* One that is merely slow still fetches, and has replica.lag.time.max.ms. */
+/* A follower that lags with a good disk, and still fetches, has replica.lag.time.max.ms. */
 static bool holds_up_writes(const struct scan *s, const struct meta_part *p, const struct part_follower_view *f)
 {
 	const struct meta_broker *b = meta_broker(s->a->m, f->id);
 
 	if (f->lag_ms == 0 || f->silent_ms > s->silence_ms || (b && meta_ids_has(&b->unreachable, p->leader)))
 		return f->lag_ms > 0;
-	/* One whose disk refuses writes still fetches too, but will never get any further. */
-	if (has_worse_disk(s, b) && b->disk == META_DISK_FAILING && f->lag_ms > s->pause_ms)
-		return true;
-	return has_worse_disk(s, b) &&
-	       (f->silent_ms > s->pause_ms ||
-		(f->lag_ms > s->pause_ms && part_get_role(s->a->env->table, p->slot).durability == PART_ALL));
+	if (!has_worse_disk(s, b))
+		return false;
+	/* One whose disk is slow or refuses writes still fetches. It would set the pace of all producers. */
+	return !b->disk_recovering || f->silent_ms > s->pause_ms || f->lag_ms > s->pause_ms;
 }
 
 /* A bit for each follower that is to leave the ISR. Before its time is up, only where min_isr members stay. */

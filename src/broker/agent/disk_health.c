@@ -6,13 +6,16 @@ static uint32_t extend(uint32_t streak, bool holds)
 	return holds ? streak + (streak < UINT32_MAX) : 0;
 }
 
-static enum meta_disk judge(const struct disk_health *health)
+static enum meta_disk judge(const struct disk_health *health, bool is_copying)
 {
 	if (health->failed >= DISK_HEALTH_BAD_SAMPLES)
 		return META_DISK_FAILING;
 	if (health->stalled >= DISK_HEALTH_STALLED_SAMPLES)
 		return META_DISK_STALLED;
 	if (__builtin_popcount(health->slow) >= DISK_HEALTH_SLOW_SAMPLES)
+		return META_DISK_SLOW;
+	/* With only a part of its load it looks well. It would join the ISRs, fall behind, and leave again. */
+	if (health->state >= META_DISK_SLOW && is_copying)
 		return META_DISK_SLOW;
 	if (health->state >= META_DISK_SLOW)
 		return health->good >= DISK_HEALTH_RECOVERY_SAMPLES ? META_DISK_OK : META_DISK_SLOW;
@@ -40,5 +43,18 @@ void disk_health_add(struct disk_health *health, const struct disk_sample *sampl
 	health->slow = (health->slow << 1 | slow) & ((1U << DISK_HEALTH_BAD_SAMPLES) - 1);
 	health->stalled = extend(health->stalled, slow && !loaded);
 	health->good = extend(health->good, !failed && 2 * waited_ms < slow_ms);
-	health->state = judge(health);
+	health->state = judge(health, sample->is_copying);
+}
+
+void disk_health_add_lag(struct disk_health *health, const struct disk_lag *lag, uint64_t slow_ms)
+{
+	health->lagging = extend(health->lagging, lag->follower_sync_ms >= slow_ms && lag->are_all_others_well);
+	if (2 * lag->sync_ms < slow_ms)
+		return;
+	health->good = 0;
+	/* Where all volumes fall behind, each broker must know that of the others before it finds itself slow. */
+	if (health->state == META_DISK_OK)
+		health->state = META_DISK_BUSY;
+	if (health->state == META_DISK_BUSY && health->lagging >= DISK_HEALTH_LAGGING_POLLS)
+		health->state = META_DISK_SLOW;
 }

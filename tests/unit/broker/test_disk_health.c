@@ -42,6 +42,32 @@ Test(disk_health, a_disk_that_stutters_is_slow_and_stays_so)
 	}
 }
 
+static enum meta_disk add_lag(struct disk_health *health, struct disk_lag lag, int n)
+{
+	while (n-- > 0)
+		disk_health_add_lag(health, &lag, SLOW_MS);
+	return health->state;
+}
+
+Test(disk_health, a_disk_that_alone_falls_behind_is_slow_until_its_copies_have_ended)
+{
+	struct disk_lag behind = { SLOW_MS, SLOW_MS, .are_all_others_well = true };
+	struct disk_health health = { 0 };
+
+	cr_assert_eq(add_lag(&health, behind, DISK_HEALTH_LAGGING_POLLS - 1), META_DISK_BUSY);
+	cr_assert_eq(add_lag(&health, behind, 1), META_DISK_SLOW);
+	cr_assert_eq(add(&health, (struct disk_sample){ fast.probe, .is_copying = true }, 1000), META_DISK_SLOW);
+	cr_assert_eq(add(&health, fast, 1), META_DISK_OK);
+}
+
+Test(disk_health, disks_that_fall_behind_together_are_only_busy)
+{
+	struct disk_health health = { 0 };
+
+	cr_assert_eq(add_lag(&health, (struct disk_lag){ SLOW_MS / 2, 0, true }, 1), META_DISK_BUSY);
+	cr_assert_eq(add_lag(&health, (struct disk_lag){ 9 * SLOW_MS, 9 * SLOW_MS, false }, 1000), META_DISK_BUSY);
+}
+
 Test(disk_health, a_disk_under_load_is_never_stalled)
 {
 	struct disk_sample loaded = { slow.probe, .appended_bytes_per_s = DISK_HEALTH_LOADED_BYTES_PER_S };

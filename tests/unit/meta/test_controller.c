@@ -352,6 +352,22 @@ Test(controller, a_slow_disk_gives_its_leadership_only_to_one_that_is_well)
 	close_bed(&b);
 }
 
+Test(controller, a_broker_gets_its_leaderships_back_when_its_copies_have_ended)
+{
+	const uint8_t copying[] = { 0x94, META_FORMAT, META_DISK_OK, 0xc2, 0xc3 };
+	struct bed b;
+
+	open_cluster(&b, 1);
+	meta_broker(b.m, 1)->details.rebalance_delay_ms = 0;
+	report_disk(&b, 1, META_DISK_SLOW);
+	apply(&b, false, STR("/brokers/1/disk"), (struct bytes){ copying, sizeof copying }, 0);
+	run_controller(&b);
+	cr_assert_neq(partition(&b, 0)->leader, 1);
+	report_disk(&b, 1, META_DISK_OK);
+	cr_assert_eq(partition(&b, 0)->leader, 1);
+	close_bed(&b);
+}
+
 Test(controller, a_large_failover_moves_leaders_first)
 {
 	struct controller_plan plan;
