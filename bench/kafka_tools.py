@@ -10,6 +10,11 @@ PATIENCE_S = 300
 Figures = dict[str, float]
 
 
+def write_payloads(path: str) -> None:
+    with open(path, "w") as file:
+        file.writelines(os.urandom(RECORD_BYTES // 2).hex() + "\n" for _ in range(1000))
+
+
 class KafkaTools:
     def __init__(self, build: str) -> None:
         cache = os.environ.get("INTEROP_CACHE")

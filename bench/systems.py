@@ -1,5 +1,7 @@
 """Moldau and Apache Kafka, each with one or three brokers and as many quorum nodes, for the benchmarks."""
 import contextlib
+import glob
+import json
 import os
 import shlex
 import shutil
@@ -72,12 +74,15 @@ class System:
     def log_dir(self, broker: int) -> str:
         raise NotImplementedError
 
+    def mount_point(self, broker: int) -> str:
+        return self.log_dir(broker)
+
     def mount_volumes(self, volume_type: VolumeType | None) -> None:
         """Before start(). Each broker gets one; Moldau's quorum stays on the machine's disk."""
         if not volume_type:
             return
         for broker in self.brokers:
-            self.volumes.append(Volume(volume_type, os.path.dirname(self.dir), self.log_dir(broker)))
+            self.volumes.append(Volume(volume_type, os.path.dirname(self.dir), self.mount_point(broker)))
 
     def spawn(self, command: list[str], stdin: str = "") -> subprocess.Popen[bytes]:
         with open(f"{self.dir}/log", "ab") as log, tempfile.TemporaryFile() as given:
@@ -181,13 +186,18 @@ class Moldau(System):
         self.wait_healthy(partitions=0)
         return time.monotonic() - began
 
-    def time_create_cluster(self) -> float:
-        """From CreateCluster on a running control plane until the cluster is ACTIVE."""
+    def start_control_plane(self) -> tuple[subprocess.Popen[bytes], dict[str, str]]:
+        """Returns its process, and the environment for its clients."""
         data = f"{self.dir}/managed"
         plane = self.spawn([self.program, "dev", "--dir", data, "--port", str(free_port()), "--control-port", "0"])
         wait_for("the control plane", lambda: os.path.exists(f"{data}/aws.env"))
         with open(f"{data}/aws.env") as f:
             credentials = dict(shlex.split(line)[1].split("=", 1) for line in f if line.startswith("export "))
+        return plane, credentials
+
+    def time_create_cluster(self) -> float:
+        """From CreateCluster on a running control plane until the cluster is ACTIVE."""
+        plane, credentials = self.start_control_plane()
         began = time.monotonic()
         result = subprocess.run([self.program, "clusters", "create", "bench", "--brokers", "3"], env=credentials,
                                 capture_output=True, text=True, check=False)
@@ -212,6 +222,49 @@ class Moldau(System):
     def end(self, process: subprocess.Popen[bytes]) -> None:
         process.terminate()
         process.wait()
+
+
+class Managed(Moldau):
+    """A cluster of the control plane, which replaces a broker that has lost its volume."""
+
+    def log_dir(self, broker: int) -> str:
+        return f"{self.dir}/volume-{broker}/broker-{broker}"
+
+    def mount_point(self, broker: int) -> str:
+        return os.path.dirname(self.log_dir(broker))
+
+    def connect(self, broker: int, timeout: float) -> contextlib.AbstractContextManager[Any]:
+        host, port = self.bootstrap.split(",")[broker - 1].split(":")
+        return socket.create_connection((host, int(port)), timeout)
+
+    def start(self) -> float:
+        began = time.monotonic()
+        plane, credentials = self.start_control_plane()
+        for arguments in ["create", "bench", "--brokers", "3"], ["describe", "bench"]:
+            result = subprocess.run([self.program, "clusters", *arguments, "--output", "json"], env=credentials,
+                                    capture_output=True, check=True)
+        self.bootstrap = json.loads(result.stdout)["bootstrapBrokerString"]
+        self.cluster_dir = f"{self.dir}/managed/control/clusters/bench"
+        self.end(plane)
+        self.move_volumes()
+        self.start_control_plane()
+        self.wait_healthy(partitions=0)
+        return time.monotonic() - began
+
+    def move_volumes(self) -> None:
+        """The control plane makes a new volume with mkdir(), so their parent directory goes to broker 3's volume."""
+        parent = self.mount_point(3)
+        for broker in self.brokers:
+            os.makedirs(self.mount_point(broker), exist_ok=True)
+            shutil.move(f"{self.cluster_dir}/volumes/broker-{broker}", self.log_dir(broker))
+        os.rename(f"{self.cluster_dir}/volumes", f"{self.dir}/quorum")
+        for path in self.log_dir(1), self.log_dir(2), *glob.glob(f"{self.dir}/quorum/*"):
+            os.symlink(path, f"{parent}/{os.path.basename(path)}")
+        os.symlink(parent, f"{self.cluster_dir}/volumes")
+
+    def broker_pid(self, broker: int) -> int:
+        with open(f"{self.cluster_dir}/run/broker-{broker}.pid") as file:
+            return int(file.read())
 
 
 class Kafka(System):
