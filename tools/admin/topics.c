@@ -231,6 +231,35 @@ static void print_further_table(const struct cli *c, struct cli_table *t)
 	cli_table_print(t, stdout);
 }
 
+static void add_copy_rows(struct cli_table *t, const json_t *topic, const json_t *part)
+{
+	static const char *const columns[] = { "broker", "bytes_left", "seconds_left" };
+	const json_t *copies = json_object_get(part, "copies");
+
+	for (size_t i = 0; i < json_array_size(copies); i++) {
+		cli_table_cell(t, "%s", json_string_value(json_object_get(topic, "name")));
+		cli_table_cell(t, "%lld", (long long)json_integer_value(json_object_get(part, "partition")));
+		for (size_t c = 0; c < sizeof columns / sizeof *columns; c++) {
+			const json_t *value = json_object_get(json_array_get(copies, i), columns[c]);
+
+			cli_table_cell(t, json_is_integer(value) ? "%lld" : "-", (long long)json_integer_value(value));
+		}
+	}
+}
+
+static struct cli_table *make_copy_table(const json_t *topics)
+{
+	static const char *const titles[] = { "TOPIC", "PARTITION", ">COPYING-TO", ">BYTES-LEFT", ">SECONDS-LEFT" };
+	struct cli_table *t = cli_table_new(5, titles);
+	json_t *topic, *part;
+	size_t i, k;
+
+	json_array_foreach(topics, i, topic)
+		json_array_foreach(json_object_get(topic, "partitions"), k, part)
+			add_copy_rows(t, topic, part);
+	return t;
+}
+
 static int describe_one(struct kc *k, const char *topic, struct cli_table *t, struct cli_table *settings,
 			struct cli_table *sizes, json_t *all, json_t *unreachable)
 {
@@ -250,7 +279,13 @@ static int describe_one(struct kc *k, const char *topic, struct cli_table *t, st
 			"replicas", ids(p->replica_nodes, p->replica_nodes_n),
 			"isr", ids(p->isr_nodes, p->isr_nodes_n)));
 	}
+	json_t *brokers = json_array();
+
+	for (int32_t i = 0; i < m.brokers_n; i++)
+		json_array_append_new(brokers, json_integer(m.brokers[i].node_id));
 	topic_offsets_add(k, topic, parts, unreachable);
+	topic_sizes_add_copies(k, topic, parts, brokers, unreachable);
+	json_decref(brokers);
 	add_partition_rows(t, topic, parts);
 	json_array_append_new(all, json_pack("{ss so so}", "name", topic, "configs", configs, "partitions", parts));
 	int status = topic_configs(k, topic, settings, configs);
@@ -304,12 +339,15 @@ static int describe(struct kc *k, const struct cli *c)
 		mem_free(names[i]);
 	mem_free(names);
 	json_decref(unreachable);
+	struct cli_table *copies = make_copy_table(all);
+
 	if (cli_json(c) || cli_table_rows(t) > 0) {
 		show(c, all, t);
 	} else {
 		json_decref(all);
 		cli_table_free(t);
 	}
+	print_further_table(c, copies);
 	print_further_table(c, sizes);
 	print_further_table(c, settings);
 	return status;

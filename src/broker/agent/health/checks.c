@@ -8,7 +8,9 @@
 #include "broker/agent/health/watch.h"
 #include "broker/volume.h"
 #include "client/quorum_probe.h"
+#include "meta/balancing.h"
 #include "part/recovery/damage.h"
+#include "part/stall.h"
 
 #define NEAR_PERCENT 85
 #define LEASE_GRACE_MS 3000
@@ -21,6 +23,9 @@ struct checker {
 	struct role_env *env;
 	struct problem_list *list;
 	uint32_t named[PROBLEMS_N];
+	uint32_t copies;
+	uint64_t copy_bytes;		/* that they have left together */
+	int32_t copy_seconds;		/* until the last one ends; 0: not known */
 };
 
 static void add_problem(struct checker *c, enum problem_code code, struct str name, int32_t number, const char *detail)
@@ -100,6 +105,30 @@ static void check_transaction(struct checker *c, const struct meta_topic *topic,
 	}
 }
 
+static void count_copy(struct checker *c, const struct meta_topic *topic, int32_t index)
+{
+	struct part_copy_progress progress = part_get_copy_progress(c->env->table, topic->parts[index].slot);
+
+	/* A move that balances the load is routine, and leaves no partition short of a replica. */
+	if (!progress.is_copy || meta_balancing_owns(c->agent->m, topic, index))
+		return;
+	c->copies++;
+	c->copy_bytes += progress.bytes_left;
+	c->copy_seconds = max(c->copy_seconds, progress.seconds_left);
+}
+
+/* A copy that ends within its first second has no rate yet, and is not worth a warning. */
+static void report_copies(struct checker *c)
+{
+	bool is_long = c->copy_seconds >= 120;
+	char detail[PROBLEM_DETAIL_BYTES];
+
+	snprintf(detail, sizeof detail, "%u replica%s, with %llu MiB and about %d %s left", c->copies,
+		 c->copies == 1 ? "" : "s", (unsigned long long)((c->copy_bytes + MIB - 1) / MIB),
+		 is_long ? c->copy_seconds / 60 : c->copy_seconds, is_long ? "minutes" : "s");
+	add_if(c, c->copy_seconds > 0, PROBLEM_REPLICAS_COPYING, detail);
+}
+
 static void check_replicas(struct checker *c)
 {
 	struct health_watch *watch = c->agent->health;
@@ -122,7 +151,9 @@ static void check_replicas(struct checker *c)
 			else if (part_slot_state(table, slot) == PART_OFFLINE)
 				add_problem(c, PROBLEM_REPLICA_OFFLINE, str_of(m->topics[t]->name), index, NULL);
 			check_transaction(c, m->topics[t], index, limit_us);
+			count_copy(c, m->topics[t], index);
 		}
+	report_copies(c);
 }
 
 static void check_backup(struct checker *c)

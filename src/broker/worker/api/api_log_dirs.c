@@ -56,7 +56,7 @@ static bool add_topic(struct req *q, struct describer *d, const struct image_top
 		if (is_hosted(q->w, t, indexes ? indexes[k] : k))
 			out->partitions[out->partitions_n++] = (partition_result){
 				.partition_index = indexes ? indexes[k] : k, .tier_bytes = -1, .local_log_start = -1,
-				.clean_offset = -1 };
+				.clean_offset = -1, .copy_bytes_left = -1, .copy_seconds_left = -1 };
 	d->directory.topics_n += out->partitions_n > 0;
 	return true;
 }
@@ -119,6 +119,12 @@ static void measure_replica(struct worker *w, struct str topic, bool with_traffi
 		return;
 	if (part_log_bytes(w->env->table, place.part.slot, &bytes) == OK)
 		out->partition_size = (int64_t)bytes;
+	struct part_copy_progress progress = part_get_copy_progress(w->env->table, place.part.slot);
+
+	if (progress.is_copy) {
+		out->copy_bytes_left = (int64_t)progress.bytes_left;
+		out->copy_seconds_left = progress.seconds_left;
+	}
 	if (with_traffic) {
 		struct replica_traffic *traffic = bell_replica_traffic(w->env->bells, place.part.slot);
 
