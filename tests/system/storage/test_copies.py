@@ -20,7 +20,7 @@ HOLDING_DISK = r"""
 #include <string.h>
 #include <sys/syscall.h>
 
-long readlink(const char *, char *, size_t);
+long readlink(const char *, char *, size_t), lseek(int, long, int);
 int access(const char *, int), usleep(unsigned), close(int), write(int, const void *, size_t);
 static long (*call)(long, ...);
 
@@ -31,7 +31,7 @@ static int is_held(int fd, const char *suffix, int waits)
     char link[64], path[1000] = "";
 
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-    if (readlink(link, path, 900) < 0 || !strstr(path, "00.log"))
+    if (readlink(link, path, 900) < 0 || !strstr(path, "00.log") || lseek(fd, 0, SEEK_END) == 0)
         return 0;
     strcpy(strrchr(path, '/'), suffix);
     int mark = open(path, O_WRONLY);
