@@ -29,6 +29,11 @@
 #define BACKOFF_MIN_US 5000
 #define OFFSET_BYTES 1024		/* assumed where the leader does not measure */
 
+static void add_to_average(uint64_t *average, uint64_t sample)
+{
+	*average = *average == 0 ? sample : (3 * *average + sample) / 4;
+}
+
 /* ---- the queue ---- */
 
 static bool is_queued(const struct source *s, const struct replica *r)
@@ -127,9 +132,11 @@ static void note_measurement(struct copier *c, struct replica *r, const struct f
 	if (c->is_measured)
 		bytes = (uint64_t)min(data->bytes_left, INT64_MAX / 1000000);
 	/* In a shorter time, one batch would look like a high rate. */
-	if (copy->measured_us != 0 && now_us - copy->measured_us >= MEASURE_US / 2)
-		copy->inflow_bytes_per_s =
-			(bytes - min(bytes, copy->bytes_left)) * 1000000 / (now_us - copy->measured_us);
+	if (copy->measured_us != 0 && now_us - copy->measured_us >= MEASURE_US / 2) {
+		uint64_t added = bytes - min(bytes, copy->bytes_left);
+
+		add_to_average(&copy->inflow_bytes_per_s, added * 1000000 / (now_us - copy->measured_us));
+	}
 	copy->bytes_left = bytes;
 	copy->measured_us = now_us;
 	c->is_sorted = false;
@@ -320,9 +327,7 @@ static void measure_gain(struct copier *c, uint64_t now_us)
 
 	if (us < MEASURE_US)
 		return;
-	uint64_t rate = c->gained_bytes * 1000000 / us;
-
-	c->gain_bytes_per_s = c->gain_bytes_per_s == 0 ? rate : (3 * c->gain_bytes_per_s + rate) / 4;
+	add_to_average(&c->gain_bytes_per_s, c->gained_bytes * 1000000 / us);
 	c->gained_bytes = 0;
 	c->gained_since_us = now_us;
 }

@@ -101,7 +101,12 @@ static uint64_t next_rate(struct budget_rate *r, uint64_t rate, uint64_t percent
 void budget_rate_end_period(struct budget_rate *r, const struct budget_period *period)
 {
 	must(period->us > 0);
-	r->used_bytes_per_s = (r->used_bytes_per_s + period->background_bytes * 1000000 / period->us) / 2;
+	uint64_t used = period->background_bytes * 1000000 / period->us;
+
+	/* A batch may be larger than a period's budget. The wait after it must not look like a lack of work. */
+	if (period->is_owed && r->bytes_per_s != 0)
+		used = r->bytes_per_s;
+	r->used_bytes_per_s = (r->used_bytes_per_s + used) / 2;
 	r->producer_bytes_per_s = (3 * r->producer_bytes_per_s + period->producer_bytes * 1000000 / period->us) / 4;
 	uint64_t least = max((uint64_t)LEAST_REQUESTS * r->request_bytes, r->producer_bytes_per_s / LEAST_SHARE);
 	bool is_undisturbed = r->used_bytes_per_s <= least * 5 / 4;

@@ -26,6 +26,7 @@ struct budget_period {
 	uint64_t us;
 	uint64_t background_bytes, producer_bytes;
 	uint64_t mean_wait_us[BUDGET_WAITS];	/* 0: no such wait has ended */
+	bool is_owed;			/* somebody waits for the budget at its end */
 };
 
 struct budget_baseline {		/* a ring of undisturbed waits */

@@ -37,6 +37,7 @@ static void publish_budget(struct storage *st, const struct load_reading *now)
 		.us = max(now->at_us - last->at_us, (uint64_t)BUDGET_PERIOD_US),
 		.background_bytes = now->background_bytes - last->background_bytes,
 		.producer_bytes = now->producer_bytes - last->producer_bytes,
+		.is_owed = atomic_load(&budget->paid_until_us) > now->at_us,
 	};
 
 	for (int i = 0; i < BUDGET_WAITS; i++) {

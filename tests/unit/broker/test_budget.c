@@ -22,7 +22,7 @@ static uint64_t run(int seconds, uint64_t producers, uint64_t wanted)
 	for (int i = 0; i < seconds * PERIODS_PER_S; i++) {
 		uint64_t used = rate.bytes_per_s == 0 ? wanted : min(rate.bytes_per_s, wanted);
 		struct budget_period period = { BUDGET_PERIOD_US, used / PERIODS_PER_S, producers / PERIODS_PER_S,
-						{ producers > 0 ? wait_us(producers + used) : 0 } };
+						{ producers > 0 ? wait_us(producers + used) : 0 }, false };
 
 		budget_rate_end_period(&rate, &period);
 		bytes += period.background_bytes;
