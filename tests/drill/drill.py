@@ -81,7 +81,7 @@ class Drill:
         print(f"{'not ok' if faults else 'ok'} {self.site_name} {operation.name}, {time.monotonic() - began:.0f} s")
         return {"site": self.site_name, "operation": operation.name, "title": operation.run.__doc__,
                 "effect": operation.effect.name, "seconds": round(seconds, 1), "load": round(os.getloadavg()[0], 1),
-                "faults": faults, "applications": [dataclasses.asdict(row) for row in rows]}
+                "busy": self.options.busy, "faults": faults, "applications": [dataclasses.asdict(row) for row in rows]}
 
 
 def main():

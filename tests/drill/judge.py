@@ -84,6 +84,15 @@ def count_disorder(logs, records, first_number):
     return counts
 
 
+def wait_for_all(find_late, seconds=TIMEOUT_S):
+    """Until find_late() returns no application. A long wait says for whom."""
+    deadline = time.monotonic() + seconds
+    while not holds_within(min(30, deadline - time.monotonic()), lambda: not find_late()):
+        if time.monotonic() >= deadline:
+            return
+        print(f"    waiting for {', '.join(app.name for app in find_late()[:5])}")
+
+
 class Judge:
     """Each begin() is followed by a finish(), which judges all that has happened since the last finish()."""
 
@@ -92,8 +101,12 @@ class Judge:
         self.judged = 0         # the number of the first record that is not judged yet
         self.gone = set()       # the numbers of records that need not be in the topics
         self.ends = {}          # {(topic, partition): offset}, as last read
-        self.stopped, self.stuck, self.faults, self.newcomers = set(), set(), [], []
         self.began_at = time.monotonic()
+        self.forget_operation()
+
+    def forget_operation(self):
+        self.stopped, self.stuck, self.excused = set(), set(), set()
+        self.faults, self.newcomers = [], []
 
     def connect(self, group):
         return contextlib.closing(Consumer(self.apps.access.librdkafka() | {
@@ -149,7 +162,7 @@ class Judge:
         number = len(self.apps.records)
         apps = [app for app in (self.apps.wanted() if apps is None else apps) if app.kind != "admin"]
         self.apps.send_everywhere(apps)
-        holds_within(seconds, lambda: all(app.has_passed(number, topics) or not app.is_running for app in apps))
+        wait_for_all(lambda: [app for app in apps if app.is_running and not app.has_passed(number, topics)], seconds)
         return [app for app in apps if not app.has_passed(number, topics)]
 
     def restart(self, stuck):
@@ -159,6 +172,17 @@ class Judge:
         self.apps.start(restartable)
         assert not (left := self.find_stuck(stuck)), (
             f"these do not go on after a restart: {[(app.name, app.errors[-1:]) for app in left]}")
+
+    def restart_process(self, stuck):
+        """For a known fault of the library, so this restart is reported, but is no fault of the operation."""
+        process = stuck[0].process
+        together = [app for app in self.apps.wanted() if app.process is process]
+        process.kill()
+        assert holds_within(TIMEOUT_S, lambda: not any(app.is_running for app in together))
+        for app in together:
+            app.errors.clear()
+        self.excused.update(stuck)
+        self.apps.start(together)
 
     def wait_for_answers(self, end):
         def is_answered():
@@ -211,10 +235,10 @@ class Judge:
         awaited = [n for n in stored if effect is not Effect.REPLACEMENT or self.apps.records[n].topic != ORDERS]
 
         def find_waiting():
-            return [app.name for app in readers
+            return [app for app in readers
                     if any(r.number not in app.received_at for r in self.expected_by(app, awaited))]
-        if not holds_within(TIMEOUT_S, lambda: not find_waiting()):
-            self.faults.append(f"these have skipped records: {find_waiting()}")
+        wait_for_all(find_waiting)
+        self.faults += [f"{app.name} has skipped records" for app in find_waiting()]
         self.apps.stop(self.newcomers)
         lost = [r for r in self.apps.records[:end]
                 if r.acknowledged_at and r.number not in present and r.number not in self.gone]
@@ -230,7 +254,10 @@ class Judge:
             judged = dict.fromkeys([*self.apps.wanted(), *self.newcomers, *(record.producer for record in lost)])
             rows = {app: self.make_row(app, self.apps.records[self.judged:end], stored) for app in judged}
         faults = self.faults + [fault for app, row in rows.items() for fault in find_faults(app, row, effect)]
-        self.judged, self.stopped, self.stuck, self.faults, self.newcomers = end, set(), set(), [], []
+        for app in self.excused:
+            rows[app].was_stuck = True
+        self.judged = end
+        self.forget_operation()
         return list(rows.values()), faults
 
 

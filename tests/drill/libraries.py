@@ -34,7 +34,9 @@ def build_java():
     if not os.path.exists(f"{classes}/Applications.class"):
         interop.fetch(source.name, interop.tool("javac", "default-jdk-headless"), "-d", classes, "-cp", path,
                       str(source), ours=True)
-    return [*interop.JAVA, "-XX:-UsePerfData", "-Dorg.slf4j.simpleLogger.showDateTime=true",
+    # Without -Xbatch, dozens of threads starve the compiler while they interpret their handshakes.
+    return [*interop.JAVA, "-Xbatch", "-XX:-UsePerfData", "-Xmn64m",
+            "-Dorg.slf4j.simpleLogger.log.org.apache.kafka.common=warn", "-Dorg.slf4j.simpleLogger.showDateTime=true",
             "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS", "-cp", f"{path}:{classes}", "Applications"]
 
 

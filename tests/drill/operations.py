@@ -46,9 +46,9 @@ def wait_until(what, check):
 
 # ---- upgrades ----
 
-def install_on_hosts(site, release):
+def upgrade_hosts(site):
     for host in site.hosts.values():
-        site.install_programs(host, release)
+        site.install_programs(host, BUILD)
     site.apply()
 
 
@@ -56,8 +56,13 @@ def install_on_hosts(site, release):
 def go_back(drill):
     """Upgrade, and go back to the last release"""
     drill.begin()
-    install_on_hosts(drill.site, BUILD)
-    install_on_hosts(drill.site, drill.options.last_release)
+    upgrade_hosts(drill.site)
+    for host in drill.site.hosts.values():
+        drill.site.install_programs(host, drill.options.last_release)
+    for daemon in "broker", "quorum":
+        for host in drill.site.hosts.values():
+            host.run(f"/etc/init.d/moldau-{daemon} restart")
+            drill.site.wait_healthy()
 
 
 @operation(BOTH, Effect.MOVES, needs_last_release=True)
@@ -66,7 +71,7 @@ def upgrade(drill):
     site = drill.begin()
     before = site.pid("broker", BROKER)
     if drill.site_name == "hosts":
-        install_on_hosts(site, BUILD)
+        upgrade_hosts(site)
         moldau("upgrade", "finalize")
     else:
         site.plane.stop()
@@ -129,9 +134,8 @@ def rotate_secrets(drill):
 @operation(HOSTS, Effect.NONE)
 def renew_certificates(drill):
     """Renew the certificates, and the administrator's password"""
-    site = drill.begin()
-    moldau("hosts", "renew", "shop")
-    site.apply()
+    drill.begin()
+    moldau("hosts", "renew", "shop", "--apply")
     moldau("hosts", "reset-admin", "shop")
 
 
@@ -175,15 +179,20 @@ def storage_mode(drill):
 # ---- brokers ----
 
 def place_leaders():
-    """BROKER leads a partition of ORDERS, and none of PAYMENTS."""
+    """BROKER leads a partition of ORDERS, and none of PAYMENTS. Returns whether a leader had to move."""
+    has_moved = False
     for topic, orders in (ORDERS, ("1,2,3", "2,3,1", "3,1,2")), (PAYMENTS, ("1,2,3", "2,1,3", "1,2,3")):
+        described = query("topics", "describe", topic)[0]["partitions"]
         for partition, brokers in enumerate(orders):
-            moldau("topics", "move", f"{topic}:{partition}", "--to", brokers)
+            if described[partition]["leader"] != int(brokers[0]):
+                moldau("topics", "move", f"{topic}:{partition}", "--to", brokers)
+                has_moved = True
+    return has_moved
 
 
 def begin_on_broker(drill):
-    place_leaders()
-    drill.judge.find_stuck()
+    if place_leaders():
+        drill.judge.find_stuck()
     return drill.begin()
 
 
@@ -199,7 +208,7 @@ def restart_broker(drill):
     begin_on_broker(drill).restart_broker(BROKER)
 
 
-@operation(BOTH + KAFKA, Effect.MOVES)
+@operation(MANAGED + KAFKA, Effect.MOVES)
 def move_leaders(drill):
     """Move a topic's leaders"""
     begin_on_broker(drill)
@@ -214,8 +223,7 @@ def grow(drill):
         site.brokers = 6
         return
     site.hosts[4] = site.add_machine()
-    moldau("hosts", "add", "shop", site.hosts[4].name)
-    site.apply()
+    moldau("hosts", "add", "shop", site.hosts[4].name, "--apply")
     site.brokers = 4
     moldau("rebalance")
 
@@ -228,9 +236,7 @@ def shrink(drill):
         return
     moldau("brokers", "drain", 4)
     site.hosts.pop(4).run("/etc/init.d/moldau-broker stop")
-    moldau("hosts", "remove", "shop", 4)
-    moldau("brokers", "unregister", 4)
-    site.apply()
+    moldau("hosts", "remove", "shop", 4, "--apply")
 
 
 @operation(BOTH, Effect.MOVES)
@@ -276,18 +282,16 @@ def kill_quorum_leader(drill):
     disable(drill.begin(), "quorum", query("health")["quorum"]["leader"], signal.SIGKILL)
 
 
-@operation(HOSTS, Effect.FAILURE)
+@operation(HOSTS + KAFKA, Effect.FAILURE)
 def lose_host(drill):
     """A host is lost, and replaced"""
-    spare = drill.site.add_machine()
-    site = begin_on_broker(drill)
-    lost = site.hosts[BROKER]
-    lost.power_off()
-    wait_until("health names the broker", lambda: f"broker {BROKER} is down" in moldau("health", check=False).stdout)
-    drill.judge.restart(drill.judge.find_stuck())
-    site.hosts[BROKER] = spare
-    moldau("hosts", "replace", "shop", lost.name, spare.name)
-    site.apply()
+    site, judge = begin_on_broker(drill), drill.judge
+    with site.losing_host(BROKER):
+        # KafkaJS repeats its requests on the silent connection for minutes, and cannot even be closed meanwhile.
+        kafkajs = [app for app in drill.apps.wanted() if app.library == "KafkaJS"]
+        judge.restart(judge.find_stuck([app for app in drill.apps.wanted() if app not in kafkajs]))
+        if stuck := judge.find_stuck(kafkajs, seconds=5):
+            judge.restart_process(stuck)
 
 
 # ---- topics ----
@@ -340,8 +344,14 @@ def give_up_records(drill):
     drill.judge.gone.update(record.number for record in drill.apps.records if record.topic == ORDERS)
 
 
-def restart_stuck_clients(drill):
-    drill.judge.restart(drill.judge.find_stuck(clients_of_orders(drill), seconds=RECOVERY_S))
+def find_stuck_clients(drill):
+    return drill.judge.find_stuck(clients_of_orders(drill), seconds=RECOVERY_S)
+
+
+def reset_group(name):
+    """A consumer that has given up stays a member until its session ends, and the reset is refused until then."""
+    command = "groups", "reset", name, "--topic", ORDERS, "--to-earliest"
+    assert holds_within(TIMEOUT_S, lambda: moldau(*command, check=False).returncode == 0, 2), name
 
 
 @operation(BOTH, Effect.NONE)
@@ -379,7 +389,7 @@ def force_take_back(drill):
     at, numbers = wait_for_restore_point(drill)
     drill.begin(newcomers_read=[PAYMENTS])
     moldau("topics", "restore", ORDERS, "--at", at, "--keep-as", "orders-forced", "--force", "--yes")
-    stuck = drill.judge.find_stuck(clients_of_orders(drill), seconds=RECOVERY_S)
+    stuck = find_stuck_clients(drill)
     health = moldau("health", check=False).stdout
     for app in stuck:
         if app.kind == "share" and app.name not in health and not app.errors:
@@ -400,7 +410,7 @@ def restore_deleted(drill):
     give_up_records(drill)
     drill.judge.gone -= numbers
     restore_slowly(drill)
-    restart_stuck_clients(drill)
+    drill.judge.restart(find_stuck_clients(drill))
 
 
 @operation(BOTH + KAFKA, Effect.MOVES)
@@ -418,7 +428,13 @@ def recreate_topic(drill):
     time.sleep(5)
     give_up_records(drill)
     moldau("topics", "create", ORDERS, "--partitions", PARTITIONS)
-    restart_stuck_clients(drill)
+    stuck = find_stuck_clients(drill)
+    drill.apps.stop(stuck)
+    # A consumer may have committed its old position to the new topic, and Java then waits for that leader epoch.
+    for app in stuck:
+        if app.library == "Java" and app.is_consumer and app.kind != "share":
+            reset_group(app.name)
+    drill.judge.restart(stuck)
 
 
 @operation(BOTH, Effect.MOVES)

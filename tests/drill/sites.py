@@ -23,8 +23,8 @@ VOLUME_MB_PER_S = 20
 SETTINGS = {"auto.create.topics.enable": "false", "log.retention.check.interval.ms": 5000,
             "offsets.topic.num.partitions": 6, "transaction.state.log.num.partitions": 6}
 BACKUP_INTERVAL_S = 5
-# The short drill shares its machine with compilers, and a starved broker must not count as a failed one.
-SHORT_SETTINGS = {"broker.session.timeout.ms": 20000, "process.hang.timeout.ms": 60000, "disk.slow.ms": 0}
+# On a busy machine, a broker that waits for a core must not count as a failed one.
+BUSY_SETTINGS = {"broker.session.timeout.ms": 10000, "process.hang.timeout.ms": 20000, "disk.slow.ms": 10000}
 # The control plane makes a broker's volume with mkdir(). With this library it gets a directory on a limited volume.
 LIMITED_MKDIR = r"""
 #include <fcntl.h>
@@ -113,7 +113,7 @@ class Site:
 
     def __init__(self, options, stack):
         self.options, self.stack, self.brokers = options, stack, 3
-        self.settings = SETTINGS | (SHORT_SETTINGS if options.short else {})
+        self.settings = SETTINGS | (BUSY_SETTINGS if options.busy else {})
         self.volume_stack = stack.enter_context(contextlib.ExitStack())
         os.makedirs("volumes/bench")    # for the program that serves them
         self.volume_type = volumes.type_of(argparse.Namespace(
@@ -262,7 +262,17 @@ class Hosts(Site):
         host.run(f"kill -{signo:d} {' '.join(pids)}", check=False)
 
     def restart_broker(self, number):
-        self.hosts[number].run("moldau hosts restart")
+        moldau("hosts", "apply", "shop", "--restart", "--host", number)
+
+    @contextlib.contextmanager
+    def losing_host(self, number):
+        """The new host has another address, so the old one stays silent."""
+        lost = self.hosts[number]
+        lost.power_off()
+        assert holds_within(TIMEOUT_S, lambda: f"broker {number} is down" in moldau("health", check=False).stdout, 1)
+        self.hosts[number] = self.add_machine()
+        moldau("hosts", "replace", "shop", lost.name, self.hosts[number].name, "--apply")
+        yield
 
     def replace_volume(self, number):
         self.hosts[number].run("/etc/init.d/moldau-broker stop && find /var/lib/moldau/broker -mindepth 1 -delete && "
@@ -270,8 +280,7 @@ class Hosts(Site):
                                "/etc/init.d/moldau-broker start")
 
     def change_setting(self, name, value):
-        moldau("hosts", "update", "shop", "--set", f"{name}={value}")
-        self.apply()
+        moldau("hosts", "apply", "shop", "--set", f"{name}={value}")
 
 
 class Kafka(Site):
@@ -301,6 +310,12 @@ class Kafka(Site):
 
     def restart_broker(self, number):
         self.signal("broker", number, signal.SIGTERM)
+
+    @contextlib.contextmanager
+    def losing_host(self, number):
+        self.kafka.nodes[number].send_signal(signal.SIGSTOP)
+        yield
+        self.kafka.nodes[number].send_signal(signal.SIGCONT)
 
 
 SITES = {"managed": Managed, "hosts": Hosts, "kafka": Kafka}
