@@ -7,6 +7,7 @@ import re
 import subprocess
 import threading
 import time
+from pathlib import Path
 
 from libraries import DEBIAN_LIBRDKAFKA
 
@@ -130,10 +131,13 @@ class Applications:
         may_crash = ORDERS in app.topics and bool(re.fullmatch(r"librdkafka-2\.[4-8]", app.library))
         key = *command, may_crash
         if key not in self.processes or self.processes[key].poll() is not None:
-            # Linux shares the cores among sessions, and each broker has one. The program ends with its input.
             with open(f"{app.library}.log", "ab") as log:
                 self.processes[key] = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                                        stderr=log, bufsize=0, start_new_session=True)
+            # Linux shares the cores among sessions. With a single share for a dozen applications, their logins would
+            # time out on a busy machine, and be repeated without end. Only root may ask for more.
+            with contextlib.suppress(OSError):
+                Path(f"/proc/{self.processes[key].pid}/autogroup").write_text("-10")
             threading.Thread(target=self.read_events, args=(self.processes[key],), daemon=True).start()
         return self.processes[key]
 
@@ -146,6 +150,14 @@ class Applications:
                 app.is_wanted = app.is_running = True
                 app.positions.clear()
                 app.tell("start", app.kind, ",".join(app.topics), access.bootstrap, *access.login)
+
+    def start_gradually(self, apps):
+        """Dozens of logins at once could all time out on a busy machine."""
+        for index, app in enumerate(apps):
+            self.start([app])
+            started = apps[:index + 1]
+            holds_within(10, lambda started=started: sum(
+                other.process is started[-1].process and not other.newest for other in started) < 4)
 
     def stop(self, apps):
         """In good order: producers first get a while for their last records."""

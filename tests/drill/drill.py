@@ -12,7 +12,7 @@ from pathlib import Path
 
 from applications import PARTITIONS, PAYMENTS, TOPICS, Applications, standard_set
 from followers import ChannelReader, Standby
-from judge import Effect, Judge, summarize
+from judge import Judge, summarize
 from operations import OPERATIONS
 from sites import SITES, moldau
 
@@ -46,8 +46,8 @@ class Drill:
             if app.kind == "share":
                 moldau("configs", "set", "--group", app.name, "share.auto.offset.reset=earliest")
         self.site.wait_healthy()
-        self.apps.start(apps)
-        self.settle()
+        self.apps.start_gradually(apps)
+        self.judge.settle()
 
     def create_mirror_user(self):
         access = self.site.create_user("mirror", "--consume", "*")
@@ -55,11 +55,6 @@ class Drill:
                "DescribeConfigs", "--topic", "*", "--group", "*", "--cluster-resource")
         moldau("acls", "add", "--allow-principal", "User:mirror", "--operation", "Describe", "--transactional-id", "*")
         return access
-
-    def settle(self):
-        """After work that is no part of an operation. Dozens of clients that start at once may see timeouts."""
-        _, faults = self.judge.finish(Effect.FAILURE)
-        assert not faults, faults
 
     def begin(self, newcomers_read=TOPICS, starts_newcomers=True, library=None):
         """Waits count from here. Returns the site."""
@@ -72,7 +67,11 @@ class Drill:
     def run(self, operation):
         began = time.monotonic()
         print(f"{time.strftime('%T')} {self.site_name}: {operation.name}")
-        operation.run(self)
+        try:
+            operation.run(self)
+        except AssertionError as error:     # The later operations still run, if the applications go on.
+            print(traceback.format_exc())
+            self.judge.faults.append(f"the operation has failed: {error}")
         self.site.wait_healthy()
         seconds = time.monotonic() - self.judge.began_at
         rows, faults = self.judge.finish(operation.effect)

@@ -136,6 +136,14 @@ class Judge:
     def acknowledged(self, topic):
         return {r.number for r in self.apps.records if r.topic == topic and r.acknowledged_at} - self.gone
 
+    def settle(self):
+        """After work that is no operation. Dozens of clients that start at once are slow, and may see timeouts."""
+        self.find_stuck(seconds=3 * TIMEOUT_S)
+        for app in self.apps.all():
+            app.errors.clear()
+        _, faults = self.finish(Effect.FAILURE)
+        assert not faults, faults
+
     def prepare_newcomers(self, topics, library=None):
         """The consumer's group gets offsets near the end, as that of an application which is deployed again."""
         library = library or next(self.libraries)

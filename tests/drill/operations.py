@@ -301,7 +301,7 @@ def tiering(drill):
     """Turn a topic's tiering on and off"""
     if drill.site_name == "managed" and drill.site.cluster.info()["StorageMode"] != "TIERED":
         moldau("clusters", "set-tiered", "shop")
-        drill.settle()
+        drill.judge.settle()
     drill.begin()
     moldau("topics", "alter", ORDERS, "--config", "remote.storage.enable=true", "--config", "segment.ms=3000")
     wait_until("a segment is tiered", lambda: any(
