@@ -4,25 +4,16 @@
 #include "wire/kafka_error.h"
 
 static struct {
-	struct uuid kept_id, restored_id;	/* zero: no erasure has begun */
+	struct uuid kept_id, restored_id;
 	uint32_t names_sent;
 	bool has_successor_point;
 } erasure;
-
-static bool parse_key(const struct sim_object *object, struct tier_key *ret)
-{
-	struct uuid backup_id;
-
-	if (!tier_key_parse_cluster(object->key, &backup_id))
-		return false;
-	return backup_key_parse(&backup_id, str_of(object->key), ret);
-}
 
 static bool is_of_kept_topic(const struct sim_object *object)
 {
 	struct tier_key key;
 
-	return parse_key(object, &key) && uuid_eq(&key.topic_id, &erasure.kept_id);
+	return take_back_parse_key(object, &key) && uuid_eq(&key.topic_id, &erasure.kept_id);
 }
 
 static bool is_point_of_restored_topic(const struct sim_object *object)
@@ -33,7 +24,7 @@ static bool is_point_of_restored_topic(const struct sim_object *object)
 	struct tier_key key;
 	struct arena arena;
 
-	if (!parse_key(object, &key) || !uuid_is_zero(&key.topic_id))
+	if (!take_back_parse_key(object, &key) || !uuid_is_zero(&key.topic_id))
 		return false;
 	arena_init(&arena, BACKUP_ARENA_CHUNK, BACKUP_ARENA_MAX);
 	if (backup_decode_snapshot((struct bytes){ object->p, (int32_t)object->bytes }, &arena, &snapshot) == OK &&
@@ -54,9 +45,10 @@ static bool has_object(bool (*matches)(const struct sim_object *object))
 }
 
 /* With a shorter retention than a week, the objects also expire. */
-void erasure_note_delete(const struct sim_object *object)
+static void on_delete(void *ctx, const struct sim_object *object)
 {
-	if (uuid_is_zero(&erasure.kept_id) || backups.retention_ms != BACKUPS_WEEK_MS || !is_of_kept_topic(object))
+	(void)ctx;
+	if (backups.retention_ms != BACKUPS_WEEK_MS || !is_of_kept_topic(object))
 		return;
 	if (erasure.names_sent < 2)
 		violation("ERASURE", "%s is deleted before the operator has given both names", object->key);
@@ -98,6 +90,7 @@ void erasure_run(void)
 
 	erasure.kept_id = meta_topic(world.meta, STR(KEPT_TOPIC))->id;
 	erasure.restored_id = meta_topic(world.meta, STR(USED_TOPIC))->id;
+	bucket.on_delete = on_delete;
 	if (one_in(2))
 		take_back_cause_fault();
 	delete_kept_topic();

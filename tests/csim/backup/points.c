@@ -3,7 +3,7 @@
 
 #include "../careless/careless.h"
 #include "backup/quality.h"
-#include "take_back.h"
+#include "backups.h"
 #include "base/array.h"
 #include "base/assert.h"
 #include "meta/backups.h"
@@ -312,7 +312,6 @@ void backups_note_delete(const struct sim_object *object)
 {
 	struct tier_key key;
 
-	erasure_note_delete(object);
 	if (!parse_point_key(object->key, &key))
 		return;
 	count(expired_points);

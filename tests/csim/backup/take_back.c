@@ -305,20 +305,33 @@ static void free_disks(struct sim_event *e)
 		broker_free_disk(&world.brokers[i]);
 }
 
+bool take_back_parse_key(const struct sim_object *object, struct tier_key *ret)
+{
+	struct uuid backup_id;
+
+	if (!tier_key_parse_cluster(object->key, &backup_id))
+		return false;
+	return backup_key_parse(&backup_id, str_of(object->key), ret);
+}
+
 /* Of any point of the topic: the restore needs some, and those of the later records are their only other copy. */
 static void damage_object(void)
 {
-	char id[UUID_TEXT + 1];
-
-	uuid_text(&scene.first_id, id);
 	for (uint32_t i = 0, first = random_below(bucket.n); i < bucket.n; i++) {
-		const char *key = bucket.objects[(first + i) % bucket.n]->key;
+		struct sim_object *object = bucket.objects[(first + i) % bucket.n];
+		char text[STORE_KEY_BYTES];
+		struct tier_key key;
 
-		if (strstr(key, id)) {
-			objects_lose(key, one_in(2));
-			scene.has_damaged_point = true;
-			return;
-		}
+		if (!take_back_parse_key(object, &key) || !uuid_eq(&key.topic_id, &scene.first_id))
+			continue;
+		memcpy(text, object->key, sizeof text);
+		trace("store", "FAULT: damages or loses %s", text);
+		if (one_in(2))
+			object->p[random_below((uint32_t)object->bytes)] ^= 1;
+		else
+			sim_store_remove(&bucket, text);
+		scene.has_damaged_point = true;
+		return;
 	}
 }
 

@@ -41,11 +41,11 @@ void users_set_position(int64_t position);
 /* -1: the group has none. */
 int64_t users_fetch_position(const char *topic);
 
+/* False: the object belongs to no backup. A clone has another backup id than its original. */
+bool take_back_parse_key(const struct sim_object *object, struct tier_key *ret);
 /* Strikes a broker, its disk or an object of the topic that is taken back. */
 void take_back_cause_fault(void);
 /* erasure.c: deletes the kept topic, and its backup by both names. It returns when the store has nothing of it. */
 void erasure_run(void);
-/* The store is about to delete this object. */
-void erasure_note_delete(const struct sim_object *object);
 
 #endif
