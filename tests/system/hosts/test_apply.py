@@ -34,6 +34,14 @@ def warnings():
     return " ".join(json.loads(moldau("health", "--output", "json", check=False).stdout)["warnings"])
 
 
+def start_bucket():
+    """Returns the options for it. Its key is in the file "right"."""
+    s3_mock.BUCKET, s3_mock.REGION = "kafka", "us-east-1"
+    s3_mock.S3Mock(host="10.0.0.100", port=9000, parent=".")
+    Path("right").write_text(f"aws_access_key_id={s3_mock.KEY_ID}\naws_secret_access_key={s3_mock.SECRET}\n")
+    return "--bucket", "kafka", "--bucket-endpoint", "http://10.0.0.100:9000", "--bucket-credentials", "right"
+
+
 def finish(world, application):
     application.stop()
     application.check_records()
@@ -122,13 +130,9 @@ def test_edits_on_the_hosts_reach_the_directory_and_the_successor_of_a_lost_host
 @isolated_with_users
 def test_a_key_that_the_bucket_refuses_replaces_none_that_works():
     world = World()
-    s3_mock.BUCKET, s3_mock.REGION = "kafka", "us-east-1"
-    s3_mock.S3Mock(host="10.0.0.100", port=9000, parent=".")
-    right = f"aws_access_key_id={s3_mock.KEY_ID}\naws_secret_access_key={s3_mock.SECRET}\n"
-    Path("right").write_text(right)
+    hosts = world.set_up(options=(*PATIENT, *start_bucket()))
+    right = Path("right").read_text()
     Path("short").write_text(right[:-2] + "\n")
-    hosts = world.set_up(options=(*PATIENT, "--bucket", "kafka", "--bucket-endpoint", "http://10.0.0.100:9000",
-                                  "--bucket-credentials", "right"))
     assert "not with the new one" in fails("rotate", "--bucket-credentials", "short")
     assert Path("shop/host-2/s3.credentials").read_text() == right
     shutil.copy("short", "shop/host-2/s3.credentials")
@@ -179,6 +183,19 @@ def test_a_cluster_whose_daemons_are_all_stopped_is_started():
         host.power_off()
         host.boot()
     assert "the cluster is healthy" in apply("--timeout", "90")
+
+
+@isolated_with_users
+def test_the_checks_leave_a_new_cluster_ready_for_a_restore():
+    world = World()
+    for number in 1, 2, 3:
+        world.add(f"10.0.0.{number}").unpack_bundle()
+    moldau("hosts", "init", "shop", "10.0.0.1", "10.0.0.2", "10.0.0.3", *PATIENT, *start_bucket())
+    said = apply("--set", "backup.interval.ms=1000")
+    assert "it can still be restored" in said and "a record written" not in said
+    assert "it can still be restored" in moldau("hosts", "check", "shop", "--host", "1").stdout
+    moldau("topics", "create", "orders", "--profile", "shop")
+    assert "a record written" in moldau("hosts", "check", "shop").stdout
 
 
 def as_colleague(*arguments):

@@ -18,13 +18,17 @@
 #include "tools/hosts/bucket.h"
 #include "tools/hosts/remote.h"
 #include "tools/kclient.h"
+#include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
+#include "wire/mirror_gen.h"
 
 #define TIMEOUT_S "10"
 #define REPLICAS 3
 #define RECORD_BYTES 1000
 #define WORDS_MAX 16
 #define WORDS(...) ((const char *const[]){ __VA_ARGS__, NULL })
+
+const char client_check_skipped[] = "The cluster has had no topic, so no record is written: it can still be restored.";
 
 static const char *name_topic(const struct client_check *check)
 {
@@ -85,7 +89,7 @@ static const char *run_call(const struct client_check *check, int (*call)(struct
 		hosts_on_failure(NULL);
 		(void)atexit(end_child);
 		(void)dup2(errors, STDERR_FILENO);
-		struct kc *k = kc_open(&c);
+		struct kc *k = kc_open_with_own_id(&c);
 
 		_exit(k ? call(k, check) : CLI_UNREACHABLE);
 	}
@@ -116,6 +120,27 @@ const char *client_check_login(const struct client_check *check)
 }
 
 /* ---- a record ---- */
+
+/* With its first topic, a cluster claims its store and begins a backup, after which it refuses to be restored. */
+static int refuse_new_cluster(struct kc *k, const struct client_check *check)
+{
+	const char *what = "cannot tell whether the cluster is new";
+	struct describe_backup_request request;
+	struct describe_backup_response response;
+
+	wire_init(&wire_describe_backup_request, &request);
+	int err = kc_call(k, KC_ANY, KAFKA_DESCRIBE_BACKUP, 0, &request, &response);
+
+	(void)check;
+	if (err != OK)
+		return kc_fail(k, what, err);
+	if (response.error_code != KAFKA_NONE)
+		return kc_refused(what, response.error_code, STR_NULL);
+	if (!response.is_empty)
+		return CLI_OK;
+	printable_line(stderr, "%s", client_check_skipped);
+	return CLI_FAILED;
+}
 
 static int create_topic(struct kc *k, const struct client_check *check)
 {
@@ -174,8 +199,14 @@ static const char *write_and_read(const struct client_check *check)
 
 const char *client_check_record(const struct client_check *check)
 {
-	const char *failure = run_call(check, create_topic), *output;
+	struct properties settings = hosts_read_settings(directory_host_file(check->d, check->host, HOSTS_BROKER_CONF));
+	const char *failure = NULL, *output;
 
+	if (hosts_setting(&settings, "remote.log.storage.system.enable"))
+		failure = run_call(check, refuse_new_cluster);
+	if (failure)
+		return strstr(failure, client_check_skipped) ? client_check_skipped : failure;
+	failure = run_call(check, create_topic);
 	if (!failure)
 		failure = write_and_read(check);
 	(void)run_command(check, WORDS("topics", "delete", name_topic(check), "--yes"), RUN_INHERIT, &output);

@@ -15,6 +15,9 @@ struct health_errors {
 	struct hosts_names keys;	/* of each error, its code and its subject */
 };
 
+/* What client_check_record() returns for a new cluster with a store. It is no failure. */
+extern const char client_check_skipped[];
+
 /* Each makes one try. It returns NULL if that passes, and otherwise lines that say what has failed. */
 
 /* Logs in at the host's address, and at the one that its broker advertises. */

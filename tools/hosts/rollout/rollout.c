@@ -72,6 +72,8 @@ static const char *await_check(const struct step *step, unsigned check, int64_t 
 	const char *failure;
 
 	while ((failure = try_check(step, check)) != NULL && hosts_now_ms() < deadline_ms) {
+		if (failure == client_check_skipped)
+			break;
 		if (hosts_now_ms() - told_ms >= PROGRESS_MS) {
 			printable_line(stderr, "still checking host %d: %s", step->client.host->node,
 				       name_check(check));
@@ -94,6 +96,10 @@ static bool pass_checks(const struct step *step, unsigned checks)
 			continue;
 		const char *failure = await_check(step, check, check == CHECK_HEALTH ? HEALTH_WAIT_S : CLIENT_WAIT_S);
 
+		if (failure == client_check_skipped) {
+			hosts_say(step->client.d->cli, "%s", failure);
+			continue;
+		}
 		if (failure) {
 			printable_line(stderr, "Host %d fails the check of %s:", host->node, name_check(check));
 			hosts_show_lines(failure);
@@ -115,7 +121,9 @@ bool rollout_check_host(const struct directory *d, const struct inventory_host *
 
 static bool passes_before(const struct step *step, unsigned check)
 {
-	if (!await_check(step, check, BEFORE_WAIT_S))
+	const char *failure = await_check(step, check, BEFORE_WAIT_S);
+
+	if (!failure || failure == client_check_skipped)
 		return true;
 	hosts_warn("host %d fails the check of %s before the change", step->client.host->node, name_check(check));
 	return false;
