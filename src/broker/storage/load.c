@@ -48,6 +48,7 @@ static void publish_budget(struct storage *st, const struct load_reading *now)
 	}
 	budget_rate_end_period(&st->load.rate, &period);
 	atomic_store(&budget->bytes_per_s, st->load.rate.bytes_per_s);
+	atomic_store(&budget->producer_bytes_per_s, st->load.rate.producer_bytes_per_s);
 	atomic_store(&budget->piece_bytes, budget_rate_piece_bytes(&st->load.rate));
 }
 

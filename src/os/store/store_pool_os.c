@@ -195,6 +195,13 @@ void store_job_rewind(struct store_job *job)
 	job->body_crc = 0;
 }
 
+static struct budget *upload_budget;	/* NULL: none */
+
+void store_pool_set_budget(struct budget *budget)
+{
+	upload_budget = budget;
+}
+
 /* Waits until these bytes are due, so that the average since the first byte stays within the limit. */
 static bool pace(struct store_job *job, size_t len)
 {
@@ -204,6 +211,9 @@ static bool pace(struct store_job *job, size_t len)
 		job->body_started_us = now;
 	uint64_t due = rate > 0 ? job->body_started_us + (job->body_at + len) * 1000000 / rate : 0;
 
+	/* Only records come from a file. A manifest or a restore point must not wait behind them. */
+	if (upload_budget && job->body_at < job->copy.put.file_len)
+		due = max(due, now + budget_pay_upload(upload_budget, len, now));
 	return due > now ? store_job_sleep(job, due - now) : !job->cancelled;
 }
 

@@ -86,3 +86,13 @@ Test(budget, those_who_pay_take_turns_and_save_nothing_up)
 	cr_assert_eq(budget_piece(&b, MB), 50000);
 	cr_assert_eq(budget_pay(&(struct budget){ 0 }, 100 * MB, now_us), 0);
 }
+
+Test(budget, uploads_get_the_producers_rate_and_the_budget)
+{
+	struct budget b = { .bytes_per_s = MB, .producer_bytes_per_s = 9 * MB };
+	uint64_t last_us = 0;
+
+	for (int i = 0; i < 100; i++)
+		last_us = max(last_us, budget_pay_upload(&b, 100000, 100000000));
+	cr_assert(last_us > 900000 && last_us <= 1000000, "%lu", last_us);
+}
