@@ -15,6 +15,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/vector.h"
 #include "broker/limit.h"
 #include "broker/storage/storage.h"
@@ -24,6 +25,7 @@
 #define BUSY_TAIL_BYTES (24U << 10)	/* the same of a busy partition: more than one batch of the default size */
 #define ROTATE_TICKS 10			/* 5 s */
 #define QUICK_SYNC_US 2000
+#define SATURATED_OVERLAP_US 50000
 
 struct round {
 	struct journaler *journaler;
@@ -260,8 +262,9 @@ static bool is_round_due(struct journaler *j, uint64_t now_us)
 
 	if (j->unfinished == 0)
 		return true;
+	/* Overlaps cost requests. Without any, a small record beside a bulk producer waits for two long syncs. */
 	if (is_saturated(j))
-		return false;
+		due_us = max(due_us, j->began_us + SATURATED_OVERLAP_US);
 	if (j->rotate_due && !j->resetting)	/* under steady load the files would never take turns */
 		return false;
 	if (!part_journal_may_begin(j->st->env->table))

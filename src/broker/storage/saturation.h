@@ -2,7 +2,7 @@
  * saturation.h - whether the volume is the limit, and how appends become durable while it is. Pure.
  *
  * A volume is saturated when, for most of the time, syncs take much longer than it needs for one: they queue. Appends
- * then wait anyway, and what counts is how much of the volume's rate reaches the segments. So rounds no longer overlap,
+ * then wait anyway, and what counts is how much of the volume's rate reaches the segments. So rounds rarely overlap,
  * and partitions wait for a turn: a round that syncs some of them in place together, when the last one has ended.
  * They gather batches meanwhile, and only single batches are written twice.
  * A leader whose followers have enough disks for a commit takes no turn: its log is synced later, in large pieces.
