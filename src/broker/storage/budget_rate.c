@@ -9,6 +9,8 @@
 #define PIECE_REQUESTS_MIN 2		/* smaller pieces would use up the volume's requests before its bytes */
 #define UNAWAITED_US 2000000		/* BUDGET-4 */
 #define HEADROOM 3			/* the rate is at most so many times what is used of it */
+#define DISTURBED_PERIODS_MAX 480	/* two minutes */
+#define LEARNING_PERIODS 14		/* for the queue to empty, and for more than half of a baseline's samples */
 #define CAUTIOUS_PERIODS 32		/* so many calm ones show that the limit has moved */
 
 /*
@@ -31,11 +33,8 @@ static uint64_t median_us(const struct budget_baseline *b)
 	return sorted[b->n / 2];
 }
 
-static void learn_wait(struct budget_baseline *b, uint64_t wait_us, bool is_undisturbed)
+static void learn_wait(struct budget_baseline *b, uint64_t wait_us)
 {
-	/* A much shorter wait counts in any case. A baseline from an overload would otherwise outlast it. */
-	if (!is_undisturbed && wait_us >= median_us(b) / 2)
-		return;
 	b->us[b->next] = wait_us;
 	b->next = (b->next + 1) % BUDGET_SAMPLES;
 	b->n = min(b->n + 1, (uint32_t)BUDGET_SAMPLES);
@@ -51,12 +50,28 @@ static uint64_t judge_waits(struct budget_rate *r, const struct budget_period *p
 
 		if (wait_us == 0)
 			continue;
-		learn_wait(&r->baselines[i], wait_us, is_undisturbed);
-		uint64_t limit_us = median_us(&r->baselines[i]) * 3 / 2 + slack_us[i];
+		if (is_undisturbed)
+			learn_wait(&r->baselines[i], wait_us);
+		uint64_t baseline_us = median_us(&r->baselines[i]), limit_us = baseline_us * 3 / 2 + slack_us[i];
 
+		/* A baseline from an overload must not outlast it: background work would keep the waits as long. */
+		if (!is_undisturbed && wait_us + slack_us[i] < baseline_us / 4)
+			r->learning_periods = LEARNING_PERIODS;
 		worst = max(worst, 1 + 100 * wait_us / limit_us);
 	}
 	return worst;
+}
+
+/* BUDGET-2. The producers' load may have fallen during a long copy, which has then taken its place. */
+static bool must_learn_again(struct budget_rate *r, bool is_undisturbed)
+{
+	r->disturbed_periods = is_undisturbed ? 0 : r->disturbed_periods + 1;
+	if (r->disturbed_periods % DISTURBED_PERIODS_MAX == DISTURBED_PERIODS_MAX - 1)
+		r->learning_periods = LEARNING_PERIODS;
+	if (r->learning_periods == 0)
+		return false;
+	r->learning_periods--;
+	return true;
 }
 
 static uint64_t lower_rate(struct budget_rate *r, uint64_t rate, uint64_t percent)
@@ -126,6 +141,8 @@ void budget_rate_end_period(struct budget_rate *r, const struct budget_period *p
 	/* A long wait that background work cannot have caused says nothing about its limit. */
 	if (is_undisturbed && percent > 100)
 		r->harmful_bytes_per_s = 0;
+	if (must_learn_again(r, is_undisturbed))
+		rate = least;
 	r->bytes_per_s = clamp(rate, least, most);
 	must(r->bytes_per_s > 0);	/* BUDGET-3 */
 }

@@ -2,8 +2,8 @@
  * budget_rate.h - chooses the rate of background work (io/budget.h) from what producers notice of it. Pure.
  *
  *   BUDGET-1  background work may lengthen each wait by half of its undisturbed value, and by a fixed time;
- *   BUDGET-2  the undisturbed value rises only while background work is at its least rate, so it never includes the
- *             delay that it is meant to limit;
+ *   BUDGET-2  the undisturbed value is learned only while background work is at its least rate, so it never includes
+ *             the delay that it is meant to limit;
  *   BUDGET-3  the rate never falls below the least rate, so that all work ends;
  *   BUDGET-4  there is no limit while no producer waits.
  */
@@ -41,6 +41,8 @@ struct budget_rate {			/* all zero but the first member: no limit */
 	uint64_t unawaited_us;		/* since the last period in which a wait ended */
 	uint64_t harmful_bytes_per_s;	/* the rate at which waits last became too long; 0: none is known */
 	uint64_t last_percent;		/* the worse of the last waits, in percent of its limit */
+	uint32_t disturbed_periods;	/* in a row, with more background work than the least rate */
+	uint32_t learning_periods;	/* that are left at the least rate, to learn the baselines again */
 	uint32_t calm_periods;		/* in a row, in which waits were within their limits */
 	struct budget_baseline baselines[BUDGET_WAITS];
 };

@@ -52,7 +52,7 @@ static void publish_budget(struct storage *st, const struct load_reading *now)
 	atomic_store(&budget->piece_bytes, budget_rate_piece_bytes(&st->load.rate));
 }
 
-void load_note_progress(struct sync_lag *lag, const struct part_view *v, uint64_t now_us)
+void load_note_progress(struct storage *st, struct sync_lag *lag, const struct part_view *v)
 {
 	/* A leader may leave the commit to its followers' disks, and then nobody waits for its own. */
 	int64_t reached = v->leads ? max(v->durable, v->high_watermark) : v->durable;
@@ -63,6 +63,8 @@ void load_note_progress(struct sync_lag *lag, const struct part_view *v, uint64_
 	}
 	if (reached < lag->end && lag->end <= v->end)
 		return;
+	uint64_t now_us = st->env->clock->mono_us(st->env->clock);
+
 	lag->last_us = lag->since_us != 0 ? now_us - lag->since_us : 0;
 	lag->since_us = now_us;
 	lag->end = v->end;

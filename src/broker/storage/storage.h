@@ -276,7 +276,7 @@ void backlog_end_bulk_sync(struct storage *st, uint64_t bytes);
 
 void load_init(struct storage *st);
 /* At each look at a replica. */
-void load_note_progress(struct sync_lag *lag, const struct part_view *v, uint64_t now_us);
+void load_note_progress(struct storage *st, struct sync_lag *lag, const struct part_view *v);
 
 /* Each tick. Starts a checkpoint if checkpoint_due is set and none is in flight. */
 void checkpoint_if_due(struct storage *st);

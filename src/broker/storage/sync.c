@@ -80,10 +80,8 @@ static void account(struct storage *st, uint32_t slot)
 	part_slot_key(st->env->table, slot, &key);
 	if (part_view(st->env->table, slot, &key.topic_id, key.partition, &v) != OK)
 		return;
-	uint64_t now_us = st->env->clock->mono_us(st->env->clock);
-
 	classify(st, slot, &key);
-	load_note_progress(&s->lag, &v, now_us);
+	load_note_progress(st, &s->lag, &v);
 	uint64_t from = v.segment_base == s->seg && v.segment_bytes >= s->pos ? s->pos : 0;
 	uint64_t more = v.synced < v.end ? v.segment_bytes - from : 0;
 	if (more == 0 && s->unsynced == 0 && v.synced < v.end)
@@ -98,7 +96,7 @@ static void account(struct storage *st, uint32_t slot)
 	s->high_watermark = (uint64_t)v.high_watermark;
 	s->look_bytes += more;
 	if (more > 0)
-		saturation_note_append(&s->waiting, more, now_us);
+		saturation_note_append(&s->waiting, more, st->env->clock->mono_us(st->env->clock));
 	if (!s->is_background)
 		st->load.producer_bytes += more;
 	backlog_add(st, s, more);

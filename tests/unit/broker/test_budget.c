@@ -11,7 +11,9 @@ static struct budget_rate rate = { .request_bytes = 32 << 10 };
 
 static uint64_t wait_us(uint64_t bytes_per_s)
 {
-	return bytes_per_s >= 99 * MB ? 2000000 : UINT64_C(20000) * 100 * MB / (100 * MB - bytes_per_s);
+	if (bytes_per_s >= 99 * MB)	/* producers have only so many requests in flight */
+		return bytes_per_s / 50;
+	return UINT64_C(20000) * 100 * MB / (100 * MB - bytes_per_s);
 }
 
 /* Returns the mean rate of the background work, which takes all that it may of what it wants. */
