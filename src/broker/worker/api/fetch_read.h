@@ -46,7 +46,7 @@ bool fetch_is_worth_a_look(struct fetch *f, struct fetch_want *want);
 /* api_fetch.c: has the disk bring the range into the page cache. hold: release it then. False: no memory. */
 bool fetch_warm_up(struct fetch *f, const struct fetch_want *want, const struct fetch_got *g, bool hold);
 
-/* ---- fetch_budget.c ---- */
+/* ---- ../fetch_budget.c ---- */
 
 /* The request is a follower's, for replicas that no producer waits for (docs/internals/budget.md). */
 bool fetch_is_copy(const struct fetch *f);

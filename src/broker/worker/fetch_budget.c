@@ -1,4 +1,4 @@
-/* fetch_budget.c - a Fetch as background work: a follower's copy, or a consumer's cold reads. See fetch_read.h. */
+/* fetch_budget.c - a Fetch as background work: a follower's copy, or a consumer's cold reads. See api/fetch_read.h. */
 #include "broker/worker/api/fetch_read.h"
 #include "broker/worker/worker.h"
 #include "ipc/volume_load.h"
