@@ -2,6 +2,7 @@
 import fcntl
 import functools
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -10,7 +11,7 @@ import pytest
 from cluster import BUILD
 from confluent_kafka import libversion
 
-CRASHING_VERSION, FIXED_VERSION = "2.8.0", "2.12.0"  # by confluentinc/librdkafka#4964
+CRASHING_VERSION, FIXED_VERSION = "2.8.0", "2.16.2"  # by confluentinc/librdkafka#4964
 
 
 def environment_with(version):
@@ -27,7 +28,7 @@ def environment_with(version):
 
 def client_sees_new_topic_id(test):
     """If the installed librdkafka could crash on that, the test runs in a process with a fixed one."""
-    if not 0x02040000 <= libversion()[1] < 0x020A0000:
+    if not re.match(r"v?2\.[4-9]\.", libversion()[0]):
         return test
 
     @functools.wraps(test)
