@@ -133,8 +133,10 @@ static const struct wire_field *find_field(const struct wire_type *type, int ver
 	for (int i = 0; i < plan->n + plan->ntags; i++) {
 		const struct wire_field *field = &type->fields[plan->ops[i].field];
 
+		if (strcmp(field->name, name) != 0)
+			continue;
 		/* Other tagged fields of requests are for brokers, such as a replica's id. */
-		if (strcmp(field->name, name) == 0 && (i < plan->n || field->kind == WIRE_BOOL))
+		if (i < plan->n || field->kind == WIRE_BOOL || strcmp(name, "taken_back") == 0)
 			return field;
 	}
 	return NULL;

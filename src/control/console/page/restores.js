@@ -75,7 +75,7 @@ const CLIENT_COLUMNS = [
 /** Who uses the topic, and what stands in the way of taking it back. */
 function takeBackView(cluster, topic, atMs) {
   const request = { topic, name: topic, taken_back: topic, at_ms: atMs ?? 0, means_deleted: atMs === undefined };
-  const load = async () => (await call(cluster, 'PlanRestore', request)).report;
+  const load = async () => (await call(cluster, 'PlanTakeBack', request)).report;
   return loaded(query(['take-back plan', cluster, topic, atMs], load, CLIENTS_REFRESH_MS), (report) => [
     notice('busy', `Every client of ${topic} has to be restarted. Stop them now, and start them when it is done.`),
     report.clients.length > 0 && table(CLIENT_COLUMNS, report.clients),
