@@ -131,13 +131,13 @@ static void note_measurement(struct copier *c, struct replica *r, const struct f
 	c->is_measured = data->bytes_left >= 0;
 	if (c->is_measured)
 		bytes = (uint64_t)min(data->bytes_left, INT64_MAX / 1000000);
-	/* In a shorter time, one batch would look like a high rate. */
-	if (copy->measured_us != 0 && now_us - copy->measured_us >= MEASURE_US / 2) {
-		uint64_t added = bytes - min(bytes, copy->bytes_left);
+	if (copy->measured_us != 0) {
+		uint64_t added = copy->excess_bytes + bytes - min(bytes, copy->bytes_left);
 
 		add_to_average(&copy->inflow_bytes_per_s, added * 1000000 / (now_us - copy->measured_us));
 	}
 	copy->bytes_left = bytes;
+	copy->excess_bytes = 0;
 	copy->measured_us = now_us;
 	c->is_sorted = false;
 }
@@ -159,8 +159,10 @@ static void apply_partition(struct source *s, struct replica *r, const struct fe
 		r->copy.measured_us = 0;
 		return;
 	}
-	if (s->copier.measures)
+	/* In a shorter time, one batch would look like a high rate. */
+	if (s->copier.measures && (r->copy.measured_us == 0 || now_us - r->copy.measured_us >= MEASURE_US / 2))
 		note_measurement(&s->copier, r, data, now_us);
+	r->copy.excess_bytes += bytes - min(bytes, r->copy.bytes_left);
 	r->copy.bytes_left -= min(bytes, r->copy.bytes_left);
 	/* The leader's throttle, or its damaged segment, must not hold up the rest of the queue. */
 	if (bytes == 0 && r->copy.wants_records)
@@ -259,7 +261,7 @@ static uint64_t find_survey_us(const struct fetcher *f, const struct replica *r)
 	if (r->copy.measured_us == 0)
 		return 0;
 	/* The time is replica.lag.time.max.ms at most: after three times that, the leader purges tombstones. */
-	return r->copy.measured_us + clamp(f->stall_us / 2, (uint64_t)SKIP_US, (uint64_t)SURVEY_US_MAX);
+	return r->copy.measured_us + clamp(f->stall_us / 2, (uint64_t)MEASURE_US / 2, (uint64_t)SURVEY_US_MAX);
 }
 
 static bool has_room_for(const struct source *s, const struct plan *p, const struct replica *r)
