@@ -51,6 +51,9 @@ void disk_health_add_lag(struct disk_health *health, const struct disk_lag *lag,
 	health->lagging = extend(health->lagging, lag->follower_sync_ms >= slow_ms && lag->are_all_others_well);
 	if (2 * lag->sync_ms < slow_ms)
 		return;
+	/* A burst that it works off must not keep a disk outside the ISRs for good. */
+	if (health->state >= META_DISK_SLOW && health->lagging < DISK_HEALTH_STANDING_POLLS)
+		return;
 	health->good = 0;
 	/* Where all volumes fall behind, each broker must know that of the others before it finds itself slow. */
 	if (health->state == META_DISK_OK)

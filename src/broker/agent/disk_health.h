@@ -17,6 +17,7 @@
 #define DISK_HEALTH_CALM_SAMPLES 5	/* these end the state busy, and */
 #define DISK_HEALTH_RECOVERY_SAMPLES 15	/* end a worse state; leaders do not move back and forth with every pause */
 #define DISK_HEALTH_LAGGING_POLLS 3	/* in a row make a disk slow that alone does not keep up */
+#define DISK_HEALTH_STANDING_POLLS 10	/* in a row keep a slow disk from recovering */
 #define DISK_HEALTH_LOADED_BYTES_PER_S (UINT64_C(8) << 20)	/* a slow disk that takes this much is overloaded */
 
 struct disk_sample {
