@@ -41,6 +41,8 @@ EXTRA_DIST += %D%/moldau.bash %D%/moldau.zsh %D%/moldau.fish %D%/build/layers.tx
 
 # LINT: everything a reviewer should not have to say.
 dist_noinst_SCRIPTS += %D%/build/check-clocks.sh %D%/build/check-levels.sh %D%/build/check-mutants.sh
+dist_noinst_SCRIPTS += %D%/build/check-deletions.sh
+EXTRA_DIST += %D%/build/deletions.allow
 dist_noinst_SCRIPTS += %D%/build/nightly.py
 EXTRA_DIST += %D%/build/wall-clock-readers.txt
 lint: all tests/sim/run$(EXEEXT) tests/qsim/run$(EXEEXT)
@@ -52,6 +54,7 @@ lint: all tests/sim/run$(EXEEXT) tests/qsim/run$(EXEEXT)
 	$(srcdir)/%D%/build/check-clocks.sh $(srcdir)
 	$(srcdir)/%D%/build/check-levels.sh $(srcdir)
 	$(srcdir)/%D%/build/check-mutants.sh $(srcdir)
+	$(srcdir)/%D%/build/check-deletions.sh $(srcdir)
 	$(srcdir)/%D%/build/check-sim.sh $(srcdir) $(abs_builddir)/src/part/libpartm.a \
 		$(abs_builddir)/src/part/libpart.a $(abs_builddir)/src/log/liblog.a -- \
 		$(SIM_OBJECTS:%=$(abs_builddir)/%)
