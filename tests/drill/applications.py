@@ -32,6 +32,13 @@ def holds_within(seconds, check, interval_s=0.2):
     return True
 
 
+def enlarge_cpu_share(pid):
+    """Linux shares the cores among sessions, and each daemon has one. With a single share for a dozen clients, their
+    logins would time out on a busy machine, and be repeated without end. Only root may ask for more."""
+    with contextlib.suppress(OSError):
+        Path(f"/proc/{pid}/autogroup").write_text("-10")
+
+
 @dataclasses.dataclass(frozen=True)
 class Access:
     bootstrap: str
@@ -134,10 +141,7 @@ class Applications:
             with open(f"{app.library}.log", "ab") as log:
                 self.processes[key] = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                                        stderr=log, bufsize=0, start_new_session=True)
-            # Linux shares the cores among sessions. With a single share for a dozen applications, their logins would
-            # time out on a busy machine, and be repeated without end. Only root may ask for more.
-            with contextlib.suppress(OSError):
-                Path(f"/proc/{self.processes[key].pid}/autogroup").write_text("-10")
+            enlarge_cpu_share(self.processes[key].pid)
             threading.Thread(target=self.read_events, args=(self.processes[key],), daemon=True).start()
         return self.processes[key]
 
