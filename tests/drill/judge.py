@@ -20,8 +20,9 @@ class Effect(enum.Enum):
     REPLACEMENT = "ORDERS is replaced under its running clients"
 
 
-# The errors that these clients show when leaders move, also with Apache Kafka. docs/clients.md explains each.
+# The errors that these clients show when a broker stops. docs/clients.md explains each.
 ERRORS_OF_CLIENTS = {
+    "franz-go consumer": "broker closed the connection immediately after",
 }
 
 
