@@ -331,7 +331,7 @@ def restore_slowly(drill, *options):
         judge.start_newcomers()
         for app in judge.find_stuck(topics=[PAYMENTS]):
             judge.faults.append(f"{app.name} did not go on with {PAYMENTS} during the download")
-        assert "restore_unfinished" in moldau("health", check=False).stdout
+        wait_until("health names the restore", lambda: "restore_unfinished" in moldau("health", check=False).stdout)
     wait_until("the restore is done", lambda: all(r["state"] == "done" for r in query("backup", "restores")))
 
 
@@ -425,7 +425,9 @@ def recreate_topic(drill):
     """Delete a topic under running clients, and create it again"""
     drill.begin(newcomers_read=[PAYMENTS])
     moldau("topics", "delete", ORDERS)
-    time.sleep(5)
+    time.sleep(3)
+    stalled = drill.judge.find_stuck(topics=[PAYMENTS], seconds=8)
+    print(f"    without {PAYMENTS} while {ORDERS} is deleted: {', '.join(app.name for app in stalled)}")
     give_up_records(drill)
     moldau("topics", "create", ORDERS, "--partitions", PARTITIONS)
     stuck = find_stuck_clients(drill)

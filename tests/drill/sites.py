@@ -84,7 +84,7 @@ def replace_file(source, target):
 class Bucket(s3_mock.S3Mock):
     class Handler(s3_mock.Handler):
         def get_object(self, key, body):
-            if key.endswith(".segment") and not self.server.serves_records.is_set():
+            if not self.server.serves_records.is_set() and self.server.has_topic_records(key):
                 self.server.has_held.set()
                 self.server.serves_records.wait()
             super().get_object(key, body)
@@ -96,6 +96,12 @@ class Bucket(s3_mock.S3Mock):
         self.RequestHandlerClass = self.Handler
         self.credentials = write_properties("s3", {"aws_access_key_id": s3_mock.KEY_ID,
                                                    "aws_secret_access_key": s3_mock.SECRET})
+
+    def has_topic_records(self, key):
+        """A restore reads the internal topics before it creates its topic. Only those name the applications."""
+        with contextlib.suppress(FileNotFoundError):
+            return key.endswith(".segment") and b"app_" not in self.read(key)
+        return False
 
     @contextlib.contextmanager
     def holding_downloads(self):
