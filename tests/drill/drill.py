@@ -73,6 +73,7 @@ class Drill:
             print(traceback.format_exc())
             self.judge.faults.append(f"the operation has failed: {error}")
         self.site.wait_healthy()
+        self.site.wait_for_preferred_leaders()
         seconds = time.monotonic() - self.judge.began_at
         rows, faults = self.judge.finish(operation.effect)
         for line in summarize(rows) + [f"FAULT: {fault}" for fault in faults]:

@@ -8,7 +8,7 @@ import re
 import time
 
 from applications import ACKS_1_BY_DEFAULT, ORDERS, PARTITIONS, TIMEOUT_S, TOPICS, Application, holds_within
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, TopicPartition
 
 
 class Effect(enum.Enum):
@@ -152,9 +152,14 @@ class Judge:
         self.newcomers = [consumer, Application(library, "producer", topics[-1], is_new=True),
                           Application("Java", "admin", topics[-1], is_new=True)]
         consumer.first_number = len(self.apps.records)
-        with self.connect(consumer.name) as client:
-            client.commit(offsets=[TopicPartition(*key, self.ends[key]) for key in consumer.partitions],
-                          asynchronous=False)
+        offsets = [TopicPartition(*key, self.ends[key]) for key in consumer.partitions]
+
+        def commit():
+            """It fails while the coordinator moves."""
+            with contextlib.suppress(KafkaException), self.connect(consumer.name) as client:
+                return client.commit(offsets=offsets, asynchronous=False)
+            return None
+        assert holds_within(TIMEOUT_S, commit, 1), f"{consumer.name} takes no offsets"
 
     def begin(self):
         self.began_at = time.monotonic()

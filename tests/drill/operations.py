@@ -19,7 +19,7 @@ MANAGED, HOSTS, KAFKA = ("managed",), ("hosts",), ("kafka",)
 BOTH = MANAGED + HOSTS
 BROKER = 3          # the one that operations on a broker are about
 RECOVERY_S = 25     # A client of a replaced topic that has not gone on by then counts as needing a restart.
-SHORT = "restart-broker", "kill-broker", "restore-copy"
+SHORT = "restore-copy", "restart-broker", "kill-broker"     # the strictest first, before any leader has moved
 OPERATIONS = {}
 
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import systems
 import volumes
-from applications import TIMEOUT_S, Access, holds_within
+from applications import TIMEOUT_S, TOPICS, Access, holds_within
 
 from cluster import BUILD, preload
 from control_plane import ControlPlane, ManagedCluster, create_request
@@ -139,6 +139,13 @@ class Site:
     def is_healthy(self):
         health = query("health")
         return health.get("healthy") and health["brokers"]["alive"] == self.brokers
+
+    def wait_for_preferred_leaders(self):
+        """Their return belongs to the operation that has moved them, and must not count against the next."""
+        def have_returned():
+            return all(partition["leader"] == partition["replicas"][0]
+                       for topic in query("topics", "describe", *TOPICS) for partition in topic["partitions"])
+        holds_within(45, have_returned, 1)
 
     def wait_healthy(self):
         assert holds_within(TIMEOUT_S, self.is_healthy, 1), moldau("health", check=False)
@@ -303,7 +310,7 @@ class Kafka(Site):
         return Access(self.kafka.bootstrap)
 
     def is_healthy(self):
-        brokers, partitions = self.kafka.metadata(1, ["orders", "payments"])
+        brokers, partitions = self.kafka.metadata(1, list(TOPICS))
         return brokers == 3 and all(in_sync == 3 for _, in_sync in partitions)
 
     def pid(self, _, number):

@@ -10,6 +10,8 @@ import org.apache.kafka.clients.consumer.KafkaShareConsumer;
 import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.errors.TimeoutException;
+import org.apache.kafka.common.errors.TopicExistsException;
+import org.apache.kafka.common.errors.UnknownTopicOrPartitionException;
 import org.apache.kafka.common.serialization.*;
 import org.apache.kafka.streams.*;
 import org.apache.kafka.streams.errors.StreamsUncaughtExceptionHandler.StreamThreadExceptionResponse;
@@ -149,11 +151,21 @@ public class Applications extends Thread {
         streams.close(CloseOptions.groupMembershipOperation(CloseOptions.GroupMembershipOperation.LEAVE_GROUP));
     }
 
+    /** The library repeats a request whose response was lost, and is then told that its work is done already. */
+    static void await(Future<?> result, Class<?> doneAlready) throws Exception {
+        try {
+            result.get();
+        } catch (ExecutionException error) {
+            if (!doneAlready.isInstance(error.getCause()))
+                throw error;
+        }
+    }
+
     void administer() throws Exception {
         try (var admin = Admin.create(settings)) {
             admin.describeTopics(topics).allTopicNames().get();
-            admin.createTopics(List.of(new NewTopic(getName(), 1, (short) 2))).all().get();
-            admin.deleteTopics(List.of(getName())).all().get();
+            await(admin.createTopics(List.of(new NewTopic(getName(), 1, (short) 2))).all(), TopicExistsException.class);
+            await(admin.deleteTopics(List.of(getName())).all(), UnknownTopicOrPartitionException.class);
         }
     }
 
