@@ -23,6 +23,7 @@ class Effect(enum.Enum):
 # The errors that these clients show when a broker stops. docs/clients.md explains each.
 ERRORS_OF_CLIENTS = {
     "franz-go consumer": "broker closed the connection immediately after",
+    "kafka-python consumer": "KafkaConnectionError",
 }
 
 
