@@ -148,13 +148,14 @@ class Cluster:
 class Load(threading.Thread):
     """Creates a topic and writes numbered records to it, with acks=all."""
 
-    def __init__(self, site, bootstrap, replicas=3, **settings):
+    def __init__(self, site, bootstrap, replicas=3, topic="orders", **settings):
         super().__init__(daemon=True)
         self.site, self.settings = site, {"bootstrap.servers": bootstrap, "log_level": 0, **settings}
         self.acknowledged, self.errors, self.sent, self.stopping = {}, [], 0, False
         self.latest, self.longest_wait = [-1] * PARTITIONS, 0.0
+        self.topic = topic
         admin = AdminClient(self.settings)
-        admin.create_topics([NewTopic("orders", PARTITIONS, replicas)], request_timeout=120)["orders"].result()
+        admin.create_topics([NewTopic(topic, PARTITIONS, replicas)], request_timeout=120)[topic].result()
         self.start()
 
     def on_delivery(self, error, record):
@@ -169,7 +170,7 @@ class Load(threading.Thread):
                              "socket.timeout.ms": 10000, "socket.connection.setup.timeout.ms": 5000})
         while not self.stopping:
             for partition in range(PARTITIONS):
-                producer.produce("orders", str(self.sent), partition=partition)
+                producer.produce(self.topic, str(self.sent), partition=partition)
                 self.sent += 1
             producer.poll(0)
             time.sleep(0.05)
@@ -190,7 +191,7 @@ class Load(threading.Thread):
         self.join()
         assert not self.errors and len(self.acknowledged) == self.sent
         consumer, read = Consumer({**self.settings, "group.id": "verify"}), {}
-        consumer.assign([TopicPartition("orders", partition, OFFSET_BEGINNING) for partition in range(PARTITIONS)])
+        consumer.assign([TopicPartition(self.topic, partition, OFFSET_BEGINNING) for partition in range(PARTITIONS)])
 
         def has_read_all():
             records = consumer.consume(100000, 1)

@@ -6,6 +6,8 @@ import time
 from pathlib import Path
 
 from chart import CHART
+from drilled import KAFKA_VERSION, judged_by_applications
+from judge import Effect
 from managed import Installation, Load, say
 from policies import kubectl
 from test_outages import problems_of
@@ -46,13 +48,9 @@ def store_is_whole(metal):
                for condition in pod["status"].get("conditions", []) if condition["type"] == "Ready") == 3
 
 
-def test_a_broker_a_quorum_node_and_a_node_of_the_store_are_replaced_with_their_machine(site):
-    spares = [name for name, zone in site.machines.zones.items() if zone == "system" or name.endswith("-2")]
-    kubectl("cordon", *spares)
-    metal = install(site)
-    cluster = metal.create("shop").wait_until_well()
-    load, bootstrap = Load(metal, cluster.bootstrap()), cluster.bootstrap()
-    load.wait_for_progress()
+def lose_machine(site, metal, cluster, spares):
+    """Returns the ids of the pods that served before the machine came back."""
+    bootstrap = cluster.bootstrap()
     old = [name for name, machine in claims(metal).items() if machine == LOST]
     assert len(old) == 3
 
@@ -75,6 +73,18 @@ def test_a_broker_a_quorum_node_and_a_node_of_the_store_are_replaced_with_their_
     site.machines.reconnect(LOST)
     metal.wait("its containers end", lambda: not any(pod.node == LOST and "control" not in pod.name
                                                      for pod in list(site.machines.pods.values())))
+    return pods
+
+
+def test_a_broker_a_quorum_node_and_a_node_of_the_store_are_replaced_with_their_machine(site):
+    spares = [name for name, zone in site.machines.zones.items() if zone == "system" or name.endswith("-2")]
+    kubectl("cordon", *spares)
+    metal = install(site)
+    cluster = metal.create("shop", KafkaVersion=KAFKA_VERSION).wait_until_well()
+    load = Load(metal, cluster.bootstrap(), topic="ledger")
+    load.wait_for_progress()
+    with judged_by_applications(cluster, Effect.FAILURE):
+        pods = lose_machine(site, metal, cluster, spares)
     load.verify()
     assert {pod["metadata"]["uid"] for pod in cluster.wait_until_well().objects("pods")} == pods
     cluster.delete()

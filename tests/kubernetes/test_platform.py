@@ -17,6 +17,8 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 from chart import CHART, MOLDAU, VALUES, helm, manual_values, upgrade
 from control_plane import refusal
+from drilled import KAFKA_VERSION, judged_by_applications
+from judge import Effect
 from managed import Load, say
 from policies import QUOTA, kubectl, require_label
 
@@ -26,12 +28,12 @@ THROTTLE = "follower.replication.throttled."
 
 @pytest.fixture(scope="module")
 def cluster(site):
-    return site.create("shop").wait_until_well()
+    return site.create("shop", KafkaVersion=KAFKA_VERSION).wait_until_well()
 
 
 @pytest.fixture(scope="module")
 def load(site, cluster):
-    return Load(site, cluster.bootstrap())
+    return Load(site, cluster.bootstrap(), topic="ledger")
 
 
 def moldau(cluster, *arguments, stdin=None, check=True):
@@ -68,7 +70,7 @@ class IsrWatch(threading.Thread):
     def run(self):
         while not self.stopping.wait(0.2):
             try:
-                partitions = self.admin.list_topics("orders", 5).topics["orders"].partitions
+                partitions = self.admin.list_topics("ledger", 5).topics["ledger"].partitions
             except KafkaException:
                 continue
             self.sizes.update(len(partition.isrs) for partition in partitions.values())
@@ -205,12 +207,13 @@ def test_a_mistyped_template_restarts_nothing_and_another_storage_class_breaks_n
 
 def test_every_machine_is_drained_while_the_manuals_templates_are_rolled_out(site, cluster, load):
     isrs = IsrWatch(cluster)
-    upgrade(site, *manual_values("Labels and annotations"), *manual_values("Pod templates"),
-            *manual_values("Istio and Karpenter"))
-    cluster.wait_for_operation("UPDATE_POD_TEMPLATE UPDATE_IN_PROGRESS")
-    drain_every_machine(site)
-    cluster.wait_for_operation("UPDATE_POD_TEMPLATE UPDATE_COMPLETE")
-    cluster.wait_until_well()
+    with judged_by_applications(cluster, Effect.MOVES):
+        upgrade(site, *manual_values("Labels and annotations"), *manual_values("Pod templates"),
+                *manual_values("Istio and Karpenter"))
+        cluster.wait_for_operation("UPDATE_POD_TEMPLATE UPDATE_IN_PROGRESS")
+        drain_every_machine(site)
+        cluster.wait_for_operation("UPDATE_POD_TEMPLATE UPDATE_COMPLETE")
+        cluster.wait_until_well()
     load.wait_for_progress()
     assert isrs.smallest() == 2
 
