@@ -370,9 +370,10 @@ def take_back(drill):
     command = "topics", "restore", ORDERS, "--at", at, "--keep-as", "orders-bad"
     drill.begin(newcomers_read=[PAYMENTS])
     preview = moldau(*command, "--dry-run", "--output", "json", check=False)
-    # A transaction is an obstacle only at the moments at which it is open.
+    # These would be obstacles. Any other client keeps running unless the preview names it.
+    obstacles = "consumer", "kip848", "streams", "transactions"
     named = [app for app in clients_of_orders(drill)
-             if app.name in preview.stdout + preview.stderr or app.kind == "transactions"]
+             if app.name in preview.stdout + preview.stderr or app.kind in obstacles]
     drill.judge.stop(named)
     wait_until("no obstacle is left", lambda: moldau(*command, "--dry-run", check=False).returncode == 0)
     acknowledged = drill.judge.acknowledged(ORDERS)
