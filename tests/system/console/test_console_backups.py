@@ -2,6 +2,7 @@
 
 from browser import Browser
 from cluster import wait_for
+from console.test_console_sessions import Page, new_token
 from control.test_control_operations import configure
 from control_plane import ControlPlane
 from isolated import isolated
@@ -75,3 +76,8 @@ def test_a_topic_is_deleted_restored_and_taken_back():
         browser.see("What it had before is in spoiled.", ".restores")
         assert read(shop) == "one\ntwo\n"
         assert shop.moldau("consume", "spoiled", "-o", "beginning", "-e") == "one\ntwo\nbad\n"
+
+        page = Page()
+        assert page.sign_in(token=new_token(plane)) == 200 and page.kafka("DescribeRestores", {}, "shop") == 200
+        (operation,) = page.body["operations"]
+        assert operation["takes_back"] and operation["is_beside"]  # its name in 0.7.0
