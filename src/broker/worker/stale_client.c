@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/crc32c.h"
+#include "base/strings.h"
 #include "broker/problems.h"
 #include "broker/worker/traffic/ledger.h"
 #include "broker/worker/worker.h"
@@ -15,6 +16,7 @@
 #define CACHED_ID_MS 1200000		/* librdkafka's cache forgets a topic after 15 minutes */
 #define RECOVERY_US 5000000		/* in which a client gets new metadata */
 #define WARNING_MS 60000
+#define EPOCH_GAP 500			/* half of what a restore adds to the leader epochs */
 
 bool stale_client_predates_exchange(const struct req *q, const struct image_topic *topic)
 {
@@ -54,6 +56,58 @@ static bool find_topic(const struct image *im, struct reflect topic, struct imag
 	return image_topic_by_name(im, reflect_str(topic, "name"), ret);
 }
 
+static bool find_kept_topic(const struct image *im, const struct image_topic *restored, struct image_topic *ret)
+{
+	for (uint32_t i = 0; i < image_topics(im); i++) {
+		image_topic_at(im, i, ret);
+		if (ret->exchanged_ms == restored->restored_ms)
+			return true;
+	}
+	return false;
+}
+
+/* Restored records get the restored topic's leader epochs. Where those are near the kept one's, nothing is proven. */
+static bool is_epoch_of_kept_topic(const struct image *im, const struct image_topic *restored, int32_t partition,
+				   int64_t epoch)
+{
+	struct image_part restored_part, kept_part;
+	struct image_topic kept;
+
+	if (!image_part(im, restored, partition, &restored_part) || epoch >= restored_part.leader_epoch - EPOCH_GAP)
+		return false;
+	if (!find_kept_topic(im, restored, &kept) || !image_part(im, &kept, partition, &kept_part))
+		return false;
+	return epoch <= kept_part.leader_epoch && kept_part.leader_epoch < restored_part.leader_epoch - EPOCH_GAP;
+}
+
+/* Other clients may send 0 for an epoch that they do not know. */
+static bool means_epoch_zero(const struct conn *c)
+{
+	struct str software = str_of(c->software);
+
+	return stuck_client_uses_librdkafka(c) || str_skip_prefix(&software, "apache-kafka-java");
+}
+
+static bool has_position_in_kept_topic(const struct req *q, const struct image_topic *restored,
+				       struct reflect committed)
+{
+	struct reflect_array partitions = reflect_array(committed, "partitions");
+	int64_t lowest_epoch = means_epoch_zero(q->conn) ? 0 : 1;
+
+	for (int32_t i = 0; i < partitions.n; i++) {
+		struct reflect partition = reflect_at(partitions, i);
+
+		if (!reflect_has(partition, "committed_leader_epoch"))
+			return false;
+		int64_t epoch = reflect_number(partition, "committed_leader_epoch");
+		int32_t index = (int32_t)reflect_number(partition, "partition_index");
+
+		if (epoch >= lowest_epoch && is_epoch_of_kept_topic(q->w->im, restored, index, epoch))
+			return true;
+	}
+	return false;
+}
+
 /* Returns Kafka's error code for one topic of a commit that names no member. */
 static int16_t check_positions(const struct req *q, struct reflect committed)
 {
@@ -72,6 +126,9 @@ static int16_t check_positions(const struct req *q, struct reflect committed)
 		return KAFKA_UNKNOWN_MEMBER_ID;
 	/* A removed member that has connected anew has brought its positions along. */
 	if (client->was_member && !client->has_positions)
+		return KAFKA_UNKNOWN_MEMBER_ID;
+	/* So has a consumer outside a group, which only the leader epoch of its last record shows. */
+	if (has_position_in_kept_topic(q, &topic, committed))
 		return KAFKA_UNKNOWN_MEMBER_ID;
 	return KAFKA_NONE;
 }

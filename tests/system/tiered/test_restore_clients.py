@@ -147,6 +147,31 @@ def test_no_position_from_before_the_exchange_is_committed_after_it(tiered):
         assert fetch_position(consumer) == 0 and commit_as_no_member(consumer, 2) == 0
 
 
+def test_a_new_connection_commits_no_position_with_a_leader_epoch_of_the_kept_topic(tiered):
+    cluster, right, _ = with_bad_record(tiered)
+
+    def epoch_of_first_record():
+        topics = [{"topic": "orders", "partitions": [{"partition_max_bytes": 1000}]}]
+        with Connection(cluster.bootstrap) as connection:
+            records = wait_for("a record", lambda: connection.call("Fetch", 11, topics=topics)
+                               ["responses"][0]["partitions"][0]["records"])
+        return int.from_bytes(records[12:16], "big")
+
+    def commit(software, offset, epoch):
+        topics = [{"name": "orders", "partitions": [{"committed_offset": offset, "committed_leader_epoch": epoch}]}]
+        with connect(cluster, "test", software, "4.1.0") as connection:
+            response = connection.call("OffsetCommit", 8, group_id="app", topics=topics)
+        return response["topics"][0]["partitions"][0]["error_code"]
+
+    former_epoch = epoch_of_first_record()
+    cluster.moldau(*BACK, "--at", right)
+    for software in "apache-kafka-java", "librdkafka":
+        assert commit(software, 3, former_epoch) == UNKNOWN_MEMBER_ID
+    assert committed(cluster, "orders") == 1
+    assert commit("apache-kafka-java", 2, epoch_of_first_record()) == 0
+    assert commit("apache-kafka-java", 0, -1) == 0 and commit("sarama", 1, 0) == 0
+
+
 def test_a_librdkafka_that_would_crash_on_the_new_id_first_gets_none(tiered):
     environment = environment_with(CRASHING_VERSION) | {"MALLOC_PERTURB_": "85",
                                                         "GLIBC_TUNABLES": "glibc.malloc.tcache_count=0"}
