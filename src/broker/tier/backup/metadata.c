@@ -119,8 +119,19 @@ static bool is_whole_in_previous_point(const struct round *r, const struct meta_
 
 		if (!entry || entry->as_of_ms != 0)
 			return false;
+		/* A topic that was restored within one round counts as empty in it, by an entry that no leader made. */
+		if (entry->leader_epoch == 0 && topic->parts[p].leader_epoch > 0)
+			return false;
 	}
 	return true;
+}
+
+/* Also under another name. */
+static bool is_restored_from(const struct round *r, const struct meta_topic *topic, const struct backup_topic *source)
+{
+	const struct meta_operation *node = meta_operation_by_name(r->job.t->catalog, str_of(topic->name));
+
+	return node && uuid_eq(&node->op.new_id, &topic->id) && uuid_eq(&node->op.source_topic_id, &source->id);
 }
 
 /*
@@ -140,8 +151,9 @@ static bool awaits_successor(const struct round *r, const struct backup_topic *d
 		return true;
 	for (uint32_t i = 0; i < state->topics_n; i++) {
 		const struct meta_topic *topic = state->topics[i];
+		bool has_name = meta_former_name_is(name, str_of(topic->name));
 
-		if (meta_former_name_is(name, str_of(topic->name)) && !is_whole_in_previous_point(r, topic))
+		if ((has_name || is_restored_from(r, topic, discarded)) && !is_whole_in_previous_point(r, topic))
 			return true;
 	}
 	return false;
