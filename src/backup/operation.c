@@ -530,7 +530,7 @@ bool backup_list_points(struct backup_source *s, const struct list_restore_point
 {
 	ret->backup_id = s->id;
 	if (!uuid_is_zero(&request->erased_id))
-		return backup_is_erased(s, &request->erased_id, &ret->is_erased);
+		return backup_is_erased(s, &request->erased_id, &ret->is_erased, &ret->total);
 	if (!backup_list_snapshots(s))
 		return false;
 	uint32_t first = 0, end = s->snapshots.n;

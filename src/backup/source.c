@@ -17,6 +17,7 @@
 #define PARTITIONS_MAX 1000000
 #define RENEWAL_MS_MAX 600000
 #define HINT_STORE "`moldau tier check` tries the store."
+#define HINT_VERSIONS "Allow the brokers s3:ListBucketVersions."
 #define HINT_NEWER "Use the release that wrote the backup, or a later one."
 
 bool backup_fail(struct backup_source *s, const char *hint, const char *format, ...)
@@ -434,19 +435,46 @@ bool backup_find_points_of(struct backup_source *s, const struct uuid *topic_id,
 	return search_points(s, &(struct point_search){ name, topic_id, true }, ret_end);
 }
 
-bool backup_is_erased(struct backup_source *s, const struct uuid *topic_id, bool *ret)
+/* Adds to *count, and stops at the first page that has a version. */
+static bool count_versions(struct backup_source *s, const char *prefix, int32_t *count)
 {
-	struct store_entry entry;
-	struct store_list tiered = { .entries = &entry, .cap = 1 }, backed_up = tiered;
-	char prefix[TIER_KEY_MAX];
+	int err;
+	struct store_op op = { .action = STORE_LIST_VERSIONS, .key = prefix, .done = on_listed, .user = &err };
 
-	tier_key_prefix(&s->id, topic_id, -1, prefix);
-	if (!list(s, prefix, &tiered))
-		return false;
-	backup_key_prefix(&s->id, topic_id, -1, prefix);
-	if (!list(s, prefix, &backed_up))
-		return false;
-	*ret = tiered.ret_n + backed_up.ret_n == 0 && !tiered.ret_more && !backed_up.ret_more;
+	op.markers.v = mem_alloc(STORE_LIST_MAX * sizeof *op.markers.v);
+	do {
+		err = PENDING;
+		s->port->store->calls->submit(s->port->store, &op);
+	} while (await_result(s, &err) == OK && op.markers.ret_n == 0 && op.markers.after[0]);
+	mem_free(op.markers.v);
+	if (err != OK)
+		return backup_fail(s, err == E_PERM ? HINT_VERSIONS : HINT_STORE, "%s", op.message);
+	*count += (int32_t)op.markers.ret_n;
+	return true;
+}
+
+bool backup_is_erased(struct backup_source *s, const struct uuid *topic_id, bool *ret, int32_t *ret_versions)
+{
+	char prefixes[2][TIER_KEY_MAX];
+
+	*ret = false;
+	*ret_versions = 0;
+	tier_key_prefix(&s->id, topic_id, -1, prefixes[0]);
+	backup_key_prefix(&s->id, topic_id, -1, prefixes[1]);
+	for (int i = 0; i < 2; i++) {
+		struct store_entry entry;
+		struct store_list objects = { .entries = &entry, .cap = 1 };
+
+		if (!list(s, prefixes[i], &objects))
+			return false;
+		if (objects.ret_n > 0 || objects.ret_more)
+			return true;
+	}
+	/* In a bucket with versioning, a deletion only hides an object. */
+	for (int i = 0; i < 2 && s->port->store->has_versions; i++)
+		if (!count_versions(s, prefixes[i], ret_versions))
+			return false;
+	*ret = *ret_versions == 0;
 	return true;
 }
 

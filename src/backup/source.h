@@ -132,8 +132,11 @@ bool backup_find_first_point(struct backup_source *s, struct str topic, uint32_t
 /* In `snapshots`: the range of the points in which this topic exists under this name, which was its first. */
 bool backup_find_points_of(struct backup_source *s, const struct uuid *topic_id, struct str name, uint32_t *ret_first,
 			   uint32_t *ret_end);
-/* Whether the store lists no object of the topic, neither tiered nor of the backup. False: it cannot be listed. */
-bool backup_is_erased(struct backup_source *s, const struct uuid *topic_id, bool *ret);
+/*
+ * Whether the store lists no object of the topic, neither tiered nor of the backup, and no old version of one. If only
+ * versions are left, there are at least *ret_versions. False: the store cannot be listed.
+ */
+bool backup_is_erased(struct backup_source *s, const struct uuid *topic_id, bool *ret, int32_t *ret_versions);
 /* name zero: by at_ms. It replaces the one before. */
 bool backup_load_snapshot(struct backup_source *s, struct tier_name name);
 /* Of the selected topics. Missing objects count as faults; a newer format and a failing store are errors. */

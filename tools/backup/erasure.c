@@ -21,6 +21,7 @@ enum erasure_state {
 	ERASURE_WAITING,
 	ERASURE_REMOVING,
 	ERASURE_UNCHECKED,
+	ERASURE_VERSIONED,
 	ERASURE_LOCKED,
 	ERASURE_DONE,
 };
@@ -32,6 +33,7 @@ static const struct {
 	[ERASURE_WAITING] = { "waiting", "the cluster first makes a restore point of what remains" },
 	[ERASURE_REMOVING] = { "removing", "the cluster is removing their objects" },
 	[ERASURE_UNCHECKED] = { "unchecked", "the cluster will remove them, but this broker cannot confirm that" },
+	[ERASURE_VERSIONED] = { "versioned", "the bucket keeps old versions until a lifecycle rule expires them" },
 	[ERASURE_LOCKED] = { "locked", "their objects are deleted, but Object Lock keeps the versions for now" },
 	[ERASURE_DONE] = { "erased", "" },
 };
@@ -101,12 +103,21 @@ static bool is_still_in_backup(const struct describe_backup_response *backup, co
 	return false;
 }
 
-static bool is_gone_from_store(struct kc *k, const struct uuid *id)
+/* In the response, `total` counts the old versions of deleted objects. */
+static enum erasure_state find_state_in_store(struct kc *k, const struct uuid *id)
 {
 	const struct list_restore_points_request request = { .topic = STR_NULL, .max_points = 2, .erased_id = *id };
 	struct list_restore_points_response response;
 
-	return kc_call(k, KC_ANY, KAFKA_LIST_RESTORE_POINTS, 0, &request, &response) == OK && response.is_erased;
+	if (kc_call(k, KC_ANY, KAFKA_LIST_RESTORE_POINTS, 0, &request, &response) != OK)
+		return ERASURE_REMOVING;
+	if (response.error_code != KAFKA_NONE && !kafka_error_retriable(response.error_code)) {
+		(void)backup_print_error("cannot check the erasure", response.error_message, response.hint);
+		return ERASURE_UNCHECKED;
+	}
+	if (response.is_erased)
+		return ERASURE_DONE;
+	return response.total > 0 ? ERASURE_VERSIONED : ERASURE_REMOVING;
 }
 
 static enum erasure_state find_state(const struct erasure *e)
@@ -124,10 +135,15 @@ static enum erasure_state find_state(const struct erasure *e)
 	for (uint32_t i = 0; i < e->targets_n; i++)
 		if (is_still_in_backup(&backup, &e->targets[i].id))
 			return ERASURE_WAITING;
-	for (uint32_t i = 0; i < e->targets_n; i++)
-		if (!is_gone_from_store(e->k, &e->targets[i].id))
-			return ERASURE_REMOVING;
-	return backup.locked_until_ms > 0 ? ERASURE_LOCKED : ERASURE_DONE;
+	for (uint32_t i = 0; i < e->targets_n; i++) {
+		enum erasure_state state = find_state_in_store(e->k, &e->targets[i].id);
+
+		if (state == ERASURE_VERSIONED && backup.locked_until_ms > 0)
+			return ERASURE_LOCKED;
+		if (state != ERASURE_DONE)
+			return state;
+	}
+	return ERASURE_DONE;
 }
 
 static bool is_under_way(const struct erasure *e)

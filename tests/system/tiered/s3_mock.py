@@ -87,6 +87,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
                 raise Refusal(403, "AccessDenied")
             if url.query == "object-lock=":
                 raise Refusal(404, "ObjectLockConfigurationNotFoundError")
+            if "versions=" in url.query.split("&"):
+                return self.list_versions(dict(urllib.parse.parse_qsl(url.query)).get("prefix", ""))
             if not key:
                 return self.list_objects(dict(urllib.parse.parse_qsl(url.query)))
             getattr(self, self.command.lower() + "_object")(key, body)
@@ -121,6 +123,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.respond(200, ETag='"0"')
 
     def delete_object(self, key, _):
+        if self.server.has_versioning and os.path.exists(self.server.path_of(key)):
+            self.server.old_versions.append(key)
         self.server.remove(key)
         self.respond(204)
 
@@ -150,6 +154,17 @@ class Handler(http.server.BaseHTTPRequestHandler):
             text += f"<NextContinuationToken>{base64.b64encode(page[-1][0].encode()).decode()}</NextContinuationToken>"
         text += "".join(f"<Contents><Key>{escape(key)}</Key><Size>{size}</Size></Contents>" for key, size in page)
         self.respond(200, f'<ListBucketResult xmlns="urn:s3">{text}</ListBucketResult>'.encode())
+
+    def list_versions(self, prefix):
+        if "VERSIONS" in self.server.denied:
+            raise Refusal(403, "AccessDenied")
+        present = self.server.objects(prefix)
+        text = "<IsTruncated>false</IsTruncated>"
+        for key in sorted({*present, *(key for key in self.server.old_versions if key.startswith(prefix))}):
+            text += (f"<Version><Key>{escape(key)}</Key><VersionId>1</VersionId>"
+                     f"<IsLatest>{str(key in present).lower()}</IsLatest>"
+                     "<LastModified>2026-01-01T00:00:00.000Z</LastModified></Version>")
+        self.respond(200, f'<ListVersionsResult xmlns="urn:s3">{text}</ListVersionsResult>'.encode())
 
     def begin_session(self, token_name):
         self.server.sessions += 1
@@ -201,7 +216,8 @@ class S3Mock(http.server.ThreadingHTTPServer):
         self.url = f"http{'s' if certificate else ''}://{host}:{self.port}"
         self.dir = tempfile.mkdtemp(prefix="moldau-s3-", dir=parent)
         self.keys = {KEY_ID: (SECRET, None, float("inf"))}  # the secret, the session token, and the end
-        self.denied = set()  # of PUT, GET, DELETE and LIST
+        self.denied = set()  # of PUT, GET, DELETE, LIST and VERSIONS
+        self.has_versioning, self.old_versions = False, []  # the keys of deleted objects
         self.archived, self.demanded_headers = set(), {}  # keys; of every PUT
         self.identity_token, self.sessions, self.session_s = IDENTITY_TOKEN, 0, 3600
         self.grace_s = 0  # for which credentials are accepted after their stated end

@@ -1,14 +1,17 @@
 """The records of a kept topic are erased from the store, and "deleted" is true (docs/restoring-a-topic.md)."""
 
+import json
 import pathlib
 
 import pytest
 from cluster import wait_for
-from tiered.test_backup import as_json, outcome, read, store_of, wait_backed_up
+from tiered.s3_mock import s3_settings
+from tiered.test_backup import FAST, as_json, outcome, produce, read, store_of, wait_backed_up
+from tiered.test_backup_reading import wait_for_complete_point
 from tiered.test_backup_secrets import is_stored, wait_erased
 from tiered.test_restore_again import hide_records, put_back
 from tiered.test_restore_clients import topic_id
-from tiered.test_restore_operations import GOOD, wait_downloading, with_bad_record
+from tiered.test_restore_operations import GOOD, restores, wait_downloading, with_bad_record
 from tiered.test_restore_points import now
 from tiered.test_take_back import BACK, wait_done
 
@@ -74,3 +77,44 @@ def test_an_erasure_waits_for_the_first_point_of_the_restored_topic(tiered):
     wait_erased(cluster, b"bad payload")
     wait_for("its end", lambda: as_json(cluster, "backup", "status")["pending_erasures"] == [])
     check_good_records_have_a_backup(cluster)
+
+
+def test_an_erasure_waits_for_a_topic_that_was_restored_under_another_name(tiered):
+    cluster, right, _ = with_bad_record(tiered)
+    hidden = {}
+    hide_records(cluster, hidden)
+    cluster.moldau("topics", "restore", "orders", "--at", right, "--as", "good", "--no-wait")
+    wait_downloading(cluster, "good")
+    blocker = pathlib.Path(next(iter(hidden))).parents[2] / topic_id(cluster, "good").hex()
+    blocker.touch()
+    put_back(hidden)
+    wait_for("the restore", lambda: restores(cluster)["good"]["state"] == "done", 120)
+    cluster.moldau("topics", "delete", "orders")
+
+    status, _ = outcome(cluster, *DELETE, "orders", "--erase", "--yes", "--timeout", "5")
+    assert status == 1 and is_stored(cluster, b"bad payload")
+    assert as_json(cluster, "backup", "status")["pending_erasures"] == ["orders"]
+    blocker.unlink()
+    wait_erased(cluster, b"bad payload")
+    assert is_stored(cluster, b"payload")
+
+
+def test_records_are_not_deleted_while_the_bucket_may_have_old_versions(tiered, s3):
+    cluster = tiered(settings=FAST | s3_settings(s3.url) | {"offsets.topic.num.partitions": 1})
+    for topic in "plain", "versioned", "unknown":
+        cluster.create_topic(topic)
+        produce(cluster, topic, [b"personal"])
+    wait_for_complete_point(cluster)
+
+    def erase(topic, message=""):
+        cluster.moldau("topics", "delete", topic)
+        done = cluster.moldau(*DELETE, topic, "--erase", "--yes", "--output", "json", check=False)
+        assert message in done.stderr
+        result = json.loads(done.stdout)
+        return done.returncode, result["deleted"], result["state"]
+
+    assert erase("plain") == (0, True, "erased")
+    s3.has_versioning = True
+    assert erase("versioned") == (1, False, "versioned")
+    s3.denied.add("VERSIONS")
+    assert erase("unknown", "s3:ListBucketVersions") == (1, False, "unchecked")

@@ -231,6 +231,7 @@ void restore_task_start(struct restore_task *task)
 
 	task->store = (struct task_store){ { .calls = &store_calls }, env->store, task };
 	task->foreign_store = task->store;
+	task->store.store.has_versions = env->store && env->store->has_versions;
 	if (env->source_store)
 		task->foreign_store.real = env->source_store;
 	task->port = (struct backup_port){
