@@ -164,7 +164,9 @@ public class Applications extends Thread {
     void administer() throws Exception {
         try (var admin = Admin.create(settings)) {
             admin.describeTopics(topics).allTopicNames().get();
-            await(admin.createTopics(List.of(new NewTopic(getName(), 1, (short) 2))).all(), TopicExistsException.class);
+            int replicas = Math.min(2, admin.describeCluster().nodes().get().size());
+            await(admin.createTopics(List.of(new NewTopic(getName(), 1, (short) replicas))).all(),
+                TopicExistsException.class);
             await(admin.deleteTopics(List.of(getName())).all(), UnknownTopicOrPartitionException.class);
         }
     }
