@@ -78,6 +78,6 @@ def test_a_topic_is_deleted_restored_and_taken_back():
         assert shop.moldau("consume", "spoiled", "-o", "beginning", "-e") == "one\ntwo\nbad\n"
 
         page = Page()
-        assert page.sign_in(token=new_token(plane)) == 200 and page.kafka("DescribeRestores", {}, "shop") == 200
+        assert page.sign_in(link=new_token(plane)) == 200 and page.kafka("DescribeRestores", {}, "shop") == 200
         (operation,) = page.body["operations"]
         assert operation["takes_back"] and operation["is_beside"]  # its name in 0.7.0
