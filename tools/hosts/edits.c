@@ -122,6 +122,75 @@ static void take_settings(struct merge *m, const struct inventory_host *host, co
 		m->brokers[m->brokers_n++] = file;
 }
 
+/* ---- edits that a host has changed or undone since they were taken ---- */
+
+static const char *locate_last_read(const struct directory *d, int node, const char *name)
+{
+	return hosts_format("%s/" EDITS_LAST_READ "/%d-%s", d->path, node, name);
+}
+
+/* A copy counts only until the host gets another archive or goes back, which would otherwise look like edits. */
+static const char *format_heading(const struct surveyed_host *found)
+{
+	const char *manifest = hosts_read(hosts_path(found->files, HOSTS_MANIFEST));
+	const char *broker = found->installed_broker ? found->installed_broker : "";
+	const char *quorum = found->installed_quorum ? found->installed_quorum : "";
+
+	return hosts_format("# %s\n", hosts_hash(hosts_format("%s %s %s", manifest, broker, quorum)));
+}
+
+/* Returns false if the file has not been read since the host's last archive. */
+static bool read_since_last(const struct directory *d, const struct surveyed_host *found, const char *name,
+			    struct versions *ret)
+{
+	const char *path = locate_last_read(d, found->node, name), *on_host = hosts_path(found->files, name);
+	const char *text = hosts_read_if_exists(path);
+
+	if (!text || !fs_exists(on_host) || !str_has_prefix(str_of(text), str_of(format_heading(found))))
+		return false;
+	*ret = (struct versions){ hosts_read_settings(path), hosts_read_settings(on_host) };
+	return true;
+}
+
+/* A retention that was shortened for an hour would otherwise stay in the directory, and return with the next change. */
+static void follow_settings(struct merge *m, const struct inventory_host *host, const struct surveyed_host *found,
+			    const char *name)
+{
+	const char *path = directory_host_file(m->d, host, name);
+	struct versions file;
+
+	if (!read_since_last(m->d, found, name, &file))
+		return;
+	struct properties own = hosts_read_settings(path);
+	struct hosts_names edits = list_edits(&file);
+
+	for (int i = 0; i < edits.n; i++)
+		if (agree(&own, &file.installed, edits.v[i]))
+			take_setting(m, path, &file, edits.v[i], "the host");
+}
+
+static void remember_settings(const struct directory *d, const struct surveyed_host *found, const char *name)
+{
+	const char *text = hosts_read_if_exists(hosts_path(found->files, name));
+
+	if (text)
+		hosts_write(locate_last_read(d, found->node, name), hosts_format("%s%s", format_heading(found), text));
+}
+
+void edits_remember(const struct directory *d, const struct survey *survey)
+{
+	hosts_make_directory(directory_file(d, EDITS_LAST_READ));
+	for (int i = 0; i < d->inventory->n; i++) {
+		const struct surveyed_host *found = survey_find(survey, &d->inventory->hosts[i]);
+
+		/* The settings of an interrupted change may still go back, which is no edit. */
+		if (!found || !found->inventory || found->is_provisional)
+			continue;
+		remember_settings(d, found, HOSTS_BROKER_CONF);
+		remember_settings(d, found, HOSTS_QUORUM_CONF);
+	}
+}
+
 /* ---- other files ---- */
 
 static const char *hash_file(const char *path)
@@ -194,6 +263,8 @@ static void take_host(struct merge *m, const struct inventory_host *host, const 
 {
 	struct hosts_files files = hosts_list_files(found->files);
 
+	follow_settings(m, host, found, HOSTS_BROKER_CONF);
+	follow_settings(m, host, found, HOSTS_QUORUM_CONF);
 	for (int i = 0; i < files.n; i++) {
 		const char *name = files.names[i];
 
@@ -230,14 +301,25 @@ static void share_edit(struct merge *m, const char *path, const struct versions 
 			hosts_format("the other hosts have various values of %s, and %s has none of them", name, path));
 }
 
+static void share_file(struct merge *m, const struct inventory_host *absent, const struct versions *file)
+{
+	struct hosts_names edits = list_edits(file);
+
+	for (int i = 0; i < edits.n; i++)
+		share_edit(m, directory_host_file(m->d, absent, HOSTS_BROKER_CONF), file, edits.v[i]);
+}
+
 static void share_edits(struct merge *m, const struct inventory_host *absent)
 {
-	for (int i = 0; i < m->brokers_n; i++) {
-		struct hosts_names edits = list_edits(&m->brokers[i]);
+	for (int i = 0; i < m->d->inventory->n; i++) {
+		const struct surveyed_host *found = survey_find(m->survey, &m->d->inventory->hosts[i]);
+		struct versions file;
 
-		for (int k = 0; k < edits.n; k++)
-			share_edit(m, directory_host_file(m->d, absent, HOSTS_BROKER_CONF), &m->brokers[i], edits.v[k]);
+		if (found && found->inventory && read_since_last(m->d, found, HOSTS_BROKER_CONF, &file))
+			share_file(m, absent, &file);
 	}
+	for (int i = 0; i < m->brokers_n; i++)
+		share_file(m, absent, &m->brokers[i]);
 }
 
 void edits_take(const struct directory *d, const struct survey *survey, const struct hosts_names *overwritten)
@@ -253,6 +335,7 @@ void edits_take(const struct directory *d, const struct survey *survey, const st
 	for (int i = 0; i < d->inventory->n; i++)
 		if (!survey_find(survey, &d->inventory->hosts[i]))
 			share_edits(&m, &d->inventory->hosts[i]);
+	edits_remember(d, survey);
 	if (m.conflicts > 0)
 		hosts_fail(CLI_FAILED, "edits on the hosts conflict with the directory", "No host was changed.",
 			   "Make both agree, or run \"moldau hosts apply\" with --set NAME=VALUE, or with "

@@ -353,6 +353,7 @@ int hosts_pull(const struct cli *c)
 		find_reference(&p);
 		keep_hosts(&p);
 		take_hosts(&p);
+		edits_remember(&p.d, p.survey);
 		take_authority(&p);
 	} else {
 		edits_take(&p.d, p.survey, &(struct hosts_names){ 0 });

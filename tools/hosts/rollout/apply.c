@@ -150,6 +150,8 @@ static struct directory copy_directory(const struct directory *d, const char *na
 	for (int i = 0; i < d->inventory->n; i++)
 		hosts_copy_files(directory_of_host(d, &d->inventory->hosts[i]),
 				 directory_of_host(&copy, &d->inventory->hosts[i]));
+	if (fs_exists(directory_file(d, EDITS_LAST_READ)))
+		hosts_copy_files(directory_file(d, EDITS_LAST_READ), directory_file(&copy, EDITS_LAST_READ));
 	return copy;
 }
 
