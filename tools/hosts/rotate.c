@@ -27,18 +27,20 @@
 
 #define QUORUM_TIMEOUT_MS 30000
 
+/* Of each host, in the last round. A fault that appears between two rounds must not count as one from before. */
+static unsigned passed_checks[INVENTORY_HOSTS_MAX];
+
 /* The lease is taken for each round, since its connection could not outlast the CA that it began with. */
 static void change_all(const struct directory *d, const struct rollout_change *change)
 {
 	(void)rollout_take_lease(d);
 	for (int i = 0; i < d->inventory->n; i++) {
 		const struct inventory_host *host = &d->inventory->hosts[i];
-		unsigned passed;
 
 		/* A host that was lost along with the directory has no certificate before the new CA signs. */
 		if (!fs_exists(directory_host_file(d, host, HOSTS_IDENTITY)))
 			continue;
-		if (!rollout_change_host(d, host, change, &passed))
+		if (!rollout_change_host(d, host, change, &passed_checks[i]))
 			hosts_fail(CLI_FAILED,
 				   hosts_format("the secrets are not replaced yet, because host %d failed", host->node),
 				   "The old secrets may still work.",

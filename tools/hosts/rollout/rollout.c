@@ -20,6 +20,7 @@ struct step {
 	struct client_check client;
 	const struct surveyed_host *found;
 	struct health_errors tolerated;
+	unsigned passed_earlier;
 };
 
 bool rollout_take_lease(const struct directory *d)
@@ -121,6 +122,8 @@ bool rollout_check_host(const struct directory *d, const struct inventory_host *
 
 static bool passes_before(const struct step *step, unsigned check)
 {
+	if (step->passed_earlier & check)
+		return true;
 	const char *failure = await_check(step, check, BEFORE_WAIT_S);
 
 	if (!failure || failure == client_check_skipped)
@@ -216,11 +219,11 @@ static bool make_change(const struct step *step, const struct rollout_change *ch
 }
 
 bool rollout_change_host(const struct directory *d, const struct inventory_host *host,
-			 const struct rollout_change *change, unsigned *ret_passed)
+			 const struct rollout_change *change, unsigned *passed)
 {
-	struct step step = { .client = { .d = d, .host = host } };
+	struct step step = { .client = { .d = d, .host = host }, .passed_earlier = *passed };
 
-	*ret_passed = 0;
+	*passed = 0;
 	if (!read_host(&step) || !settle_interrupted_change(&step))
 		return false;
 	bool is_provisional = step.found->files && !step.found->is_of_0_7;
@@ -237,6 +240,6 @@ bool rollout_change_host(const struct directory *d, const struct inventory_host 
 		roll_back(&step);
 		return false;
 	}
-	*ret_passed = checks;
+	*passed = checks;
 	return !is_provisional || run_on_host(&step, "commit", NULL);
 }

@@ -29,9 +29,12 @@ struct rollout_change {
 
 /* Takes LEASE_ROLLOUT for this command. Returns as lease_take() does. */
 bool rollout_take_lease(const struct directory *d);
-/* Returns false after it has said why. *ret_passed gets the checks that the changed host has passed. */
+/*
+ * Returns false after it has said why. *passed gets the checks that the changed host has passed. Those that it has
+ * from an earlier call are demanded again, without being tried before the change.
+ */
 bool rollout_change_host(const struct directory *d, const struct inventory_host *host,
-			 const struct rollout_change *change, unsigned *ret_passed);
+			 const struct rollout_change *change, unsigned *passed);
 /* Waits a while for these checks to pass. Health must have no error. Returns false after it has said why. */
 bool rollout_check_host(const struct directory *d, const struct inventory_host *host, unsigned checks);
 
