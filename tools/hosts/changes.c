@@ -190,19 +190,26 @@ int hosts_replace(const struct cli *c)
 	return status;
 }
 
-/* The cluster refuses that for a broker that still has replicas. Health then names the broker. */
+/* The cluster refuses that while it needs the broker's records, which a revoked certificate would put out of reach. */
 static void unregister_broker(const struct directory *d, int node)
 {
 	struct login_option login = administrator_choose_login(d, NULL);
-	const char *output, *errors;
+	const char *output, *errors = "The directory does not have the administrator's password.";
 
-	if (!login.name)
+	if (login.name) {
+		const char *option = hosts_format("--%s=%s", login.name, login.value);
+		const char *const arguments[] = { "brokers", "unregister", hosts_format("%d", node), option, NULL };
+
+		if (hosts_run_moldau(arguments, RUN_INHERIT, &output, &errors) == CLI_OK)
+			return;
+	}
+	/* It has never joined, or an interrupted command has unregistered it. */
+	if (strstr(errors, "the cluster has no such broker"))
 		return;
-	const char *option = hosts_format("--%s=%s", login.name, login.value);
-	const char *const arguments[] = { "brokers", "unregister", hosts_format("%d", node), option, NULL };
-
-	if (hosts_run_moldau(arguments, RUN_INHERIT, &output, &errors) != CLI_OK)
-		hosts_show_lines(errors);
+	hosts_show_lines(errors);
+	if (!cli_has(d->cli, "force"))
+		hosts_fail(CLI_FAILED, hosts_format("the cluster may still need host %d", node), "Nothing was changed.",
+			   "Correct what is said above. To shut the host out with its records, add --force.");
 }
 
 int hosts_remove(const struct cli *c)
@@ -223,6 +230,8 @@ int hosts_remove(const struct cli *c)
 			   "\"moldau hosts replace\" gives its place to another machine.");
 	refuse_running_host(&d, &host,
 			    hosts_format("Run \"moldau brokers drain %d\", and stop its broker.", host.node));
+	if (cli_has(c, "apply"))
+		unregister_broker(&d, host.node);
 	signer_revoke(&d, &host);
 	memmove(found, found + 1, (size_t)(end - found - 1) * sizeof *found);
 	d.inventory->n--;
@@ -231,7 +240,6 @@ int hosts_remove(const struct cli *c)
 	(void)fs_remove_tree(directory_of_host(&d, &host));
 	if (cli_has(c, "apply")) {
 		hosts_say(c, "Host %d is removed from %s.", host.node, d.path);
-		unregister_broker(&d, host.node);
 	} else {
 		hosts_say(c, "Host %d is removed from %s. The cluster forgets it with:", host.node, d.path);
 		hosts_say(c, "  moldau brokers unregister %d --profile %s", host.node, d.inventory->profile);

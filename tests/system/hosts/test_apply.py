@@ -128,6 +128,59 @@ def test_edits_on_the_hosts_reach_the_directory_and_the_successor_of_a_lost_host
 
 
 @isolated_with_users
+def test_an_edit_that_was_undone_on_the_hosts_does_not_return():
+    world = World()
+    hosts = world.set_up(options=PATIENT)
+    before, hour = settings(hosts), "log.retention.ms=3600000"
+
+    def edit(line):
+        for host, text in zip(hosts, before, strict=True):
+            host.file("/etc/moldau/broker.conf").write_text(f"{text}{line}\n")
+
+    def pull_retentions(directory):
+        moldau("hosts", "pull", directory, "10.0.0.1")
+        return [line for path in Path(directory).glob("host-?/broker.conf")
+                for line in path.read_text().splitlines() if line.startswith("log.retention.ms")]
+
+    edit(hour)
+    assert pull_retentions("shop") == pull_retentions("hers") == [hour] * 3
+    edit("")
+    plan = json.loads(apply("--dry-run", "--output", "json"))["changes"]
+    assert [host["settings"] for host in plan] == [[]] * 3, plan
+    assert pull_retentions("hers") == []
+    edit(MONTH)
+    assert pull_retentions("shop") == [MONTH] * 3
+    edit("")
+    hosts[2].power_off()
+    assert pull_retentions("shop") == []
+    moldau("hosts", "update", "shop", "--set", MONTH)
+    assert pull_retentions("shop") == [MONTH] * 3
+
+
+@isolated_with_users
+def test_a_host_with_the_only_copy_of_a_record_is_not_removed():
+    world = World()
+    world.set_up(options=PATIENT)
+    host = world.add("10.0.0.4")
+    host.unpack_bundle()
+    moldau("hosts", "add", "shop", host.address)
+    host.install("shop/host-4.tar")
+    moldau("topics", "create", "single", "--partitions", "1", "--replication-factor", "1")
+    moldau("topics", "move", "single:0", "--to", "4")
+    moldau("produce", "single", stdin="only\n")
+    host.run("/etc/init.d/moldau-broker stop")
+    assert "may still need host 4" in fails("remove", "4", "--apply")
+    host.install("shop/host-4.tar")
+    moldau("brokers", "drain", "4")
+    host.run("/etc/init.d/moldau-broker stop")
+    # As a command that was interrupted has done.
+    moldau("brokers", "unregister", "4")
+    moldau("hosts", "remove", "shop", "4", "--apply")
+    assert moldau("consume", "single", "--from-beginning", "--exit-at-end").stdout == "only\n"
+    world.check_logs()
+
+
+@isolated_with_users
 def test_a_key_that_the_bucket_refuses_replaces_none_that_works():
     world = World()
     hosts = world.set_up(options=(*PATIENT, *start_bucket()))
