@@ -352,4 +352,6 @@ def test_nobody_gains_a_permission_by_dead_letters(secured_cluster):
     allow("Write", "--topic", "*")
     allow("Read", "--group", "*")
     assert (forge("any", "any"), forge("any", "secret"), forge("g", "any")) == (0, 29, 29), "a Deny wins over *"
+    assert alter("admin", {LETTER_TOPIC: None}, operation=1) == 0
+    assert (forge("any", "any"), forge("any", "secret")) == (0, 29), "no group names the topic at present"
     assert "author" not in cluster.moldau("configs", "describe", "--group", "g", "--all").stdout

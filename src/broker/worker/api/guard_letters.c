@@ -4,6 +4,7 @@
  * `moldau groups resend` writes a letter's copy to the topic that the letter names, with the rights of whoever runs it.
  * So anyone who may write to a shared dead-letter topic could otherwise write to another team's topic.
  */
+#include "base/conf.h"
 #include "base/strings.h"
 #include "broker/worker/api/guard.h"
 #include "broker/worker/worker.h"
@@ -13,15 +14,27 @@
 #include "wire/kafka_error.h"
 
 #define PLAIN_BYTES_MAX (4 << 20)	/* that are decompressed in the loop */
+#define LARGE_PLAIN_BYTES_MAX (64 << 20)	/* as much as produce_check.c takes by default */
 
-/* A copying tool with permissions on all names must get its largest batches through. */
-static size_t find_plain_bytes_max(struct req *q)
+/* A letter that is forged before a group names its topic would be sent again all the same. */
+static bool may_take_letters(struct req *q, const struct image_topic *topic)
 {
-	if (!guard_allows_listing(q, ACL_WRITE, ACL_TOPIC, STR("*")))
-		return PLAIN_BYTES_MAX;
-	if (!guard_allows_listing(q, ACL_READ, ACL_GROUP, STR("*")))
-		return PLAIN_BYTES_MAX;
-	return BATCH_PLAIN_MAX;
+	const char *prefix = conf_str(q->w->env->conf, DEAD_LETTERS_PREFIX);
+	struct str name = topic->name;
+
+	if (image_is_dead_letter_topic(q->w->im, topic))
+		return true;
+	return prefix && prefix[0] != 0 && str_skip_prefix(&name, prefix);
+}
+
+/* Large batches must still get through for a copying tool, and to a topic of another application's dead letters. */
+static size_t find_plain_bytes_max(struct req *q, const struct image_topic *topic)
+{
+	if (!image_is_dead_letter_topic(q->w->im, topic))
+		return LARGE_PLAIN_BYTES_MAX;
+	if (guard_allows_listing(q, ACL_WRITE, ACL_TOPIC, STR("*")))
+		return LARGE_PLAIN_BYTES_MAX;
+	return PLAIN_BYTES_MAX;
 }
 
 static bool may_write_header(struct req *q, const struct batch_header *header)
@@ -58,12 +71,12 @@ int16_t guard_check_letters(struct req *q, const struct image_topic *topic, stru
 	struct buf scratch;
 	int16_t code;
 
-	if (!image_is_dead_letter_topic(q->w->im, topic) || !guard_can_deny(q))
+	if (!guard_can_deny(q) || !may_take_letters(q, topic))
 		return KAFKA_NONE;
 	/* That is an old format without headers, or else batch_check() will refuse it. */
 	if (batch_next(&at, &left, &head, &batch) != OK)
 		return KAFKA_NONE;
-	buf_init(&scratch, find_plain_bytes_max(q));
+	buf_init(&scratch, find_plain_bytes_max(q, topic));
 	int err = batch_plain(batch, &head, codec_port(q->w->codec), &scratch, &plain, &len);
 
 	if (err == OK)
