@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/mutant.h"
 #include "blindness.h"
 #include "careless/careless.h"
@@ -286,15 +287,37 @@ static uint64_t phase_timeout_us(void)
 	return PHASE_TIMEOUT_US + (has_slow_disk() ? DISK_PROBATION_US : 0);
 }
 
+/* On a limited volume a copy takes only what the producers leave. It has its time for as long as it gains on them. */
+static uint64_t find_last_gain_us(void)
+{
+	static int64_t least_lag[BROKERS_MAX][PARTITIONS_MAX];
+	static uint64_t gained_us;
+
+	if (!world.limits_volumes || world.phase != PHASE_RECOVERY)
+		return 0;
+	for (uint32_t b = 0; b < world.n_brokers; b++)
+		for (uint32_t i = 0; i < world.n_partitions; i++) {
+			int64_t lag = world.partitions[i].committed - world.brokers[b].replicas[i].view.end;
+
+			if (!world.brokers[b].replicas[i].online || lag <= 0)
+				continue;
+			if (lag < least_lag[b][i])
+				gained_us = world.sim.now_us;
+			if (lag < least_lag[b][i] || least_lag[b][i] == 0)
+				least_lag[b][i] = lag;
+		}
+	return gained_us;
+}
+
 static void check_progress(struct sim_event *e)
 {
 	static const char *const names[] = { "setup", "outage", "faults", "recovery", "final read" };
-	uint64_t timeout_us = phase_timeout_us();
+	uint64_t timeout_us = phase_timeout_us(), since_us = max(world.phase_since_us, find_last_gain_us());
 	const char *what = phase_waits_for(), *unexplained = blindness_check();
 
 	what = what || world.phase != PHASE_OUTAGE ? what : unexplained;
 	sim_at(&world.sim, e, PROGRESS_US);
-	if (what && world.sim.now_us - world.phase_since_us > timeout_us)
+	if (what && world.sim.now_us - since_us > timeout_us)
 		violation("RECOVERS", "%d s into the %s phase: %s", (int)(timeout_us / SECONDS), names[world.phase],
 			  what);
 	if (what)
