@@ -8,6 +8,7 @@
 #include "broker/agent/agent.h"
 #include "ipc/volume_load.h"
 #include "part/recovery/damage.h"
+#include "part/stall.h"
 
 #define PATH_BYTES 64
 #define DETAIL_BYTES 128
@@ -21,6 +22,15 @@ static uint32_t count_failed_replicas(struct part_table *table)
 		if (part_slot_state(table, slot) == PART_OFFLINE && part_damage_state(table, slot) == PART_INTACT)
 			n++;
 	return n;
+}
+
+static uint64_t sum_copy_bytes(struct part_table *table)
+{
+	uint64_t bytes = 0;
+
+	for (uint32_t slot = 0, end = part_slots_end(table); slot < end; slot++)
+		bytes += part_get_copy_progress(table, slot).bytes_left;
+	return bytes;
 }
 
 /* Of the other brokers that run; 0 if there are none. */
@@ -89,7 +99,7 @@ static void take_sample(struct agent_disk *watch, struct agent *a, uint64_t slow
 		.failed_replicas = count_failed_replicas(env->table),
 		.is_saturated = atomic_load(bell_word(env->bells, BELL_SATURATION)) != BELL_HAS_ROOM,
 		.are_others_well = find_percent_of_good_disks(a) > 50,
-		.is_copying = is_copying(a),
+		.copy_bytes = is_copying(a) ? sum_copy_bytes(env->table) : 0,
 	};
 
 	watch->was_idle = counts.append_bytes == watch->appended_bytes;

@@ -6,7 +6,7 @@ static uint32_t extend(uint32_t streak, bool holds)
 	return holds ? streak + (streak < UINT32_MAX) : 0;
 }
 
-static enum meta_disk judge(const struct disk_health *health, bool is_copying)
+static enum meta_disk judge(const struct disk_health *health)
 {
 	if (health->failed >= DISK_HEALTH_BAD_SAMPLES)
 		return META_DISK_FAILING;
@@ -14,14 +14,25 @@ static enum meta_disk judge(const struct disk_health *health, bool is_copying)
 		return META_DISK_STALLED;
 	if (__builtin_popcount(health->slow) >= DISK_HEALTH_SLOW_SAMPLES)
 		return META_DISK_SLOW;
-	/* With only a part of its load it looks well. It would join the ISRs, fall behind, and leave again. */
-	if (health->state >= META_DISK_SLOW && is_copying)
-		return META_DISK_SLOW;
 	if (health->state >= META_DISK_SLOW)
 		return health->good >= DISK_HEALTH_RECOVERY_SAMPLES ? META_DISK_OK : META_DISK_SLOW;
 	if (health->state == META_DISK_BUSY)
 		return health->good >= DISK_HEALTH_CALM_SAMPLES ? META_DISK_OK : META_DISK_BUSY;
 	return health->good > 0 ? META_DISK_OK : META_DISK_BUSY;
+}
+
+/*
+ * With only a part of its load, a slow disk looks well. It would join the ISRs, fall behind, and leave again. It
+ * carries the whole load only if its copies together have gained on their leaders.
+ */
+static void demand_gain(struct disk_health *health, uint64_t copy_bytes)
+{
+	bool is_due = health->state >= META_DISK_SLOW && health->good >= DISK_HEALTH_RECOVERY_SAMPLES;
+
+	if (is_due && copy_bytes > health->copy_bytes)
+		health->good = DISK_HEALTH_IMPROVING_SAMPLES;
+	if (health->good <= DISK_HEALTH_IMPROVING_SAMPLES)
+		health->copy_bytes = copy_bytes;
 }
 
 void disk_health_add(struct disk_health *health, const struct disk_sample *sample, uint64_t slow_ms)
@@ -43,7 +54,8 @@ void disk_health_add(struct disk_health *health, const struct disk_sample *sampl
 	health->slow = (health->slow << 1 | slow) & ((1U << DISK_HEALTH_BAD_SAMPLES) - 1);
 	health->stalled = extend(health->stalled, slow && !loaded);
 	health->good = extend(health->good, !failed && 2 * waited_ms < slow_ms);
-	health->state = judge(health, sample->is_copying);
+	demand_gain(health, sample->copy_bytes);
+	health->state = judge(health);
 }
 
 void disk_health_add_lag(struct disk_health *health, const struct disk_lag *lag, uint64_t slow_ms)

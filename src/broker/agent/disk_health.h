@@ -26,7 +26,7 @@ struct disk_sample {
 	uint32_t failed_replicas;	/* offline after an I/O error */
 	bool is_saturated;		/* storage/saturation.h: its syncs queue, but much gets through */
 	bool are_others_well;		/* the disks of most other brokers */
-	bool is_copying;		/* replicas are catching up */
+	uint64_t copy_bytes;		/* that its copies have left together */
 };
 
 struct disk_lag {			/* taken four times as often; see ipc/volume_load.h */
@@ -38,6 +38,7 @@ struct disk_health {			/* zero: no samples yet */
 	enum meta_disk state;
 	uint32_t stalled, failed, good;	/* samples in a row */
 	uint32_t slow;			/* a bit for each of the last samples */
+	uint64_t copy_bytes;		/* when the present run of good samples began */
 	uint32_t lagging;		/* polls in a row */
 };
 

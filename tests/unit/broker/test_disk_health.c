@@ -49,15 +49,19 @@ static enum meta_disk add_lag(struct disk_health *health, struct disk_lag lag, i
 	return health->state;
 }
 
-Test(disk_health, a_disk_that_alone_falls_behind_is_slow_until_its_copies_have_ended)
+Test(disk_health, a_disk_that_alone_falls_behind_is_slow_until_its_copies_gain)
 {
 	struct disk_lag behind = { SLOW_MS, SLOW_MS, .are_all_others_well = true };
 	struct disk_health health = { 0 };
 
 	cr_assert_eq(add_lag(&health, behind, DISK_HEALTH_LAGGING_POLLS - 1), META_DISK_BUSY);
 	cr_assert_eq(add_lag(&health, behind, 1), META_DISK_SLOW);
-	cr_assert_eq(add(&health, (struct disk_sample){ fast.probe, .is_copying = true }, 1000), META_DISK_SLOW);
-	cr_assert_eq(add(&health, fast, 1), META_DISK_OK);
+	struct disk_sample copying = fast;
+
+	for (copying.copy_bytes = 1; copying.copy_bytes < 1000; copying.copy_bytes++)
+		cr_assert_eq(add(&health, copying, 1), META_DISK_SLOW);
+	copying.copy_bytes = 900;
+	cr_assert_eq(add(&health, copying, DISK_HEALTH_RECOVERY_SAMPLES), META_DISK_OK);
 }
 
 Test(disk_health, disks_that_fall_behind_together_are_only_busy)
