@@ -360,7 +360,8 @@ static void send_request(struct source *s, uint64_t now_us)
 	p.builder.m.wants_bytes_left = c->measures;
 	c->is_fetching = true;
 	c->flow.due_us = now_us;
-	kafka_client_send(c->client, KAFKA_FETCH, FETCHER_VERSION, &p.builder.m, s->fetcher->timeout_ms, on_response, s);
+	kafka_client_send(c->client, KAFKA_FETCH, FETCHER_VERSION, &p.builder.m, s->fetcher->timeout_ms, on_response,
+			  s);
 }
 
 void copy_send_if_due(struct source *s, uint64_t now_us)

@@ -206,7 +206,8 @@ void flow_note_response(struct flow *flow, uint64_t now);
 void source_begin_request(struct source *s, struct fetch_builder *b, uint32_t partitions);
 /* Adds the end of the replica's log to the request, and remembers it for the response (FETCH-1). */
 struct fetch_request_fetch_partition *source_add_position(struct fetch_builder *b, struct replica *r,
-							  const struct part_view *v, const struct part_history *history);
+							  const struct part_view *v,
+							  const struct part_history *history);
 int32_t source_response_bytes_max(const struct source *s);
 /* The records of a response that came at began_us have been appended. */
 void source_note_stored(struct source *s, uint64_t bytes, uint64_t began_us);

@@ -91,7 +91,8 @@ void source_begin_request(struct source *s, struct fetch_builder *b, uint32_t pa
 	must(b->m.topics && b->m.forgotten_topics_data && b->partitions && b->forgotten);
 }
 
-static struct fetch_request_fetch_partition *add_partition(struct fetch_builder *b, const struct replica *r, int64_t offset)
+static struct fetch_request_fetch_partition *add_partition(struct fetch_builder *b, const struct replica *r,
+							   int64_t offset)
 {
 	struct fetch_request_fetch_partition *p = b->partitions++;
 

@@ -81,7 +81,7 @@ static uint64_t lower_rate(struct budget_rate *r, uint64_t rate, uint64_t percen
 	if (r->calm_periods > 0)
 		r->harmful_bytes_per_s = rate;
 	r->calm_periods = 0;
-	/* The queue takes some periods to empty. Further steps would end far below the rate that the volume has left. */
+	/* The queue takes some periods to empty. Further steps would end far below what the volume has left. */
 	if (is_draining)
 		return rate;
 	/* By a fifth at most, since one stall of the disk may have nothing to do with background work. */

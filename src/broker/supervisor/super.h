@@ -74,7 +74,7 @@ struct super_seen {			/* of a child, as its shared page says */
 	uint64_t beat_ms;		/* last heartbeat; 0: none */
 	bool ready;			/* this process of it serves */
 	bool waits;			/* for a disk: WHY it is not killed: that ends it when the disk answers again */
-	uint64_t cpu_wait_ms;		/* how long it has waited for a CPU in all; 0 unless it has been silent for a while */
+	uint64_t cpu_wait_ms;		/* its total wait for a CPU; 0 unless it has been silent for a while */
 };
 
 struct super {

@@ -249,8 +249,10 @@ static void append_run(struct tier_job *job)
 	int err = append_piece(d, &bytes);
 
 	if (err == OK && bytes > 0) {
+		uint64_t pause_us = budget_pay(bell_budget(job->t->env->bells), bytes, tier_now_us(job->t));
+
 		d->awaited = job->view.end;
-		tier_job_sleep(job, budget_pay(bell_budget(job->t->env->bells), bytes, tier_now_us(job->t)), append_run);
+		tier_job_sleep(job, pause_us, append_run);
 		return;
 	}
 	if (err == OK)
