@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <unistd.h>
 
 #include "os/clock_os.h"
@@ -30,19 +31,33 @@ static void wait_for_turn(struct budget *budget, uint64_t bytes, uint64_t deadli
 }
 
 /* The advice reads only what it names, but a read that misses the cache reads ahead. */
+static bool read_piece(const struct budget *budget, int file, uint64_t off, uint64_t bytes)
+{
+	static pthread_mutex_t one_at_a_time = PTHREAD_MUTEX_INITIALIZER;
+	bool is_limited = budget && atomic_load(&budget->bytes_per_s) != 0;
+	char last;
+
+	/* Many readers pass their deadlines together. Their pieces must not all queue before the producers' syncs. */
+	if (is_limited)
+		pthread_mutex_lock(&one_at_a_time);
+	(void)posix_fadvise(file, (off_t)off, (off_t)bytes, POSIX_FADV_WILLNEED);
+	bool is_read = pread(file, &last, 1, (off_t)(off + bytes - 1)) == 1;
+
+	if (is_limited)
+		pthread_mutex_unlock(&one_at_a_time);
+	return is_read;
+}
+
 void pieces_os_read_ahead(struct budget *budget, struct disk *disk, const struct disk_op *op)
 {
 	uint64_t end = op->off + op->len;
 
 	for (uint64_t off = op->off, bytes; off < end; off += bytes) {
-		char last;
-
 		bytes = choose_piece(budget, end - off);
 		if (disk->calls->is_warm(disk, op->file, off, bytes))
 			continue;
 		wait_for_turn(budget, bytes, op->submitted_us + BUDGET_READ_US_MAX);
-		(void)posix_fadvise(op->file, (off_t)off, (off_t)bytes, POSIX_FADV_WILLNEED);
-		if (pread(op->file, &last, 1, (off_t)(off + bytes - 1)) != 1)
+		if (!read_piece(budget, op->file, off, bytes))
 			return;
 	}
 }
