@@ -4,7 +4,6 @@
  * `moldau groups resend` writes a letter's copy to the topic that the letter names, with the rights of whoever runs it.
  * So anyone who may write to a shared dead-letter topic could otherwise write to another team's topic.
  */
-#include "base/conf.h"
 #include "base/strings.h"
 #include "broker/worker/api/guard.h"
 #include "broker/worker/worker.h"
@@ -19,7 +18,7 @@
 /* A letter that is forged before a group names its topic would be sent again all the same. */
 static bool may_take_letters(struct req *q, const struct image_topic *topic)
 {
-	const char *prefix = conf_str(q->w->env->conf, DEAD_LETTERS_PREFIX);
+	const char *prefix = q->w->conf.dead_letters_prefix;
 	struct str name = topic->name;
 
 	if (image_is_dead_letter_topic(q->w->im, topic))
