@@ -29,10 +29,16 @@
     - name: Make the change
       ansible.builtin.include_tasks: "{{ moldau_change }}"
 
-    # A host that does not pass stops the play even if it did not pass before, or a second run would spread the fault.
+    # After a restart, a host that does not pass stops the play even if it did not pass before, or a second run would
+    # spread the fault. Without a restart, the role must also work from a machine that cannot log in at all.
     - name: Log in at the host, and write and read a record
       ansible.builtin.command:
-        argv: "{{ moldau_check + ['--host', moldau_address, '--timeout', moldau_wait_seconds | string] }}"
+        argv: "{{ moldau_check + ['--host', moldau_address, '--timeout', moldau_check_seconds | string] }}"
+      vars:
+        moldau_must_pass: "{{ moldau_before.rc | default(1) == 0 or moldau_change != 'install.yml'
+                              or (moldau_install.stdout | default('{}') | from_json).needs_restart | default(false) }}"
+        moldau_check_seconds: "{{ moldau_wait_seconds if moldau_must_pass | bool else 30 }}"
+      ignore_errors: "{{ not moldau_must_pass | bool }}"
       delegate_to: localhost
       become: false
       throttle: 1
