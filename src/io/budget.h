@@ -23,7 +23,7 @@ struct budget {
 	_Atomic uint64_t paid_until_us;	/* monotonic */
 	_Atomic uint64_t spent_bytes;	/* only rises */
 	_Atomic uint64_t producer_bytes_per_s;
-	_Atomic uint64_t uploads_paid_until_us;	/* at the producers' rate */
+	_Atomic uint64_t keeping_up_until_us;	/* at the producers' rate */
 };
 
 /* How much to move at once, of at most `wanted` bytes. */
@@ -56,19 +56,19 @@ static inline uint64_t budget_pay(struct budget *b, uint64_t bytes, uint64_t now
 	return budget_charge(&b->paid_until_us, atomic_load(&b->bytes_per_s), bytes, now_us);
 }
 
-/* Uploads get the producers' rate besides the budget. With less, the volume would fill and the backup fall behind. */
-static inline uint64_t budget_pay_upload(struct budget *b, uint64_t bytes, uint64_t now_us)
+/* Uploads and compaction get the producers' rate besides the budget. If they fell behind, the volume would fill. */
+static inline uint64_t budget_pay_to_keep_up(struct budget *b, uint64_t bytes, uint64_t now_us)
 {
 	uint64_t rate = atomic_load(&b->bytes_per_s), producers = atomic_load(&b->producer_bytes_per_s);
 
 	if (rate == 0 || producers == 0)
 		return budget_pay(b, bytes, now_us);
 	uint64_t by_budget_us = max(atomic_load(&b->paid_until_us), now_us) + bytes * 1000000 / rate;
-	uint64_t by_producers_us = max(atomic_load(&b->uploads_paid_until_us), now_us) + bytes * 1000000 / producers;
+	uint64_t by_producers_us = max(atomic_load(&b->keeping_up_until_us), now_us) + bytes * 1000000 / producers;
 
 	if (by_budget_us < by_producers_us)
 		return budget_pay(b, bytes, now_us);
-	return budget_charge(&b->uploads_paid_until_us, producers, bytes, now_us);
+	return budget_charge(&b->keeping_up_until_us, producers, bytes, now_us);
 }
 
 #endif

@@ -48,7 +48,7 @@ struct disk_os {
 	pthread_mutex_t mu;
 	struct lane lanes[DISK_LANES];
 	struct disk_op *done, **done_tail;
-	struct budget *budget;		/* NULL: none */
+	struct pieces_os_payer payer;	/* of DISK_LANE_BUDGETED */
 	int event_fd;
 	int null, spare[SPARES], spares;
 };
@@ -435,16 +435,22 @@ static int evict_pages(struct disk_os *d, const struct disk_op *op)
 	return err;
 }
 
+/* Only compaction makes the two calls that wait. */
+static struct pieces_os_payer compaction_payer(const struct disk *d)
+{
+	return (struct pieces_os_payer){ ((const struct disk_os *)d)->payer.budget, true };
+}
+
 static int d_write_behind(struct disk *d, int file, uint64_t off, uint64_t bytes)
 {
-	return pieces_os_write(((struct disk_os *)d)->budget, file, off, bytes);
+	return pieces_os_write(compaction_payer(d), file, off, bytes);
 }
 
 static void d_read_ahead(struct disk *d, int file, uint64_t off, uint32_t bytes)
 {
 	struct disk_op op = { .file = file, .off = off, .len = bytes, .submitted_us = clock_os()->mono_us(clock_os()) };
 
-	pieces_os_read_ahead(((struct disk_os *)d)->budget, d, &op);
+	pieces_os_read_ahead(compaction_payer(d), d, &op);
 }
 
 /* A file system without locks keeps nobody out. */
@@ -473,7 +479,7 @@ static int op_run(struct disk_os *d, struct disk_op *op)
 		return OK;
 	}
 	if (op->lane == DISK_LANE_BUDGETED)
-		pieces_os_read_ahead(d->budget, &d->disk, op);
+		pieces_os_read_ahead(d->payer, &d->disk, op);
 	switch (op->what) {
 	case DISK_SYNC:
 		return d_sync(&d->disk, op->file);
@@ -642,7 +648,7 @@ struct disk *disk_os_new(struct loop_os *loop, int threads)
 	return &d->disk;
 }
 
-void disk_os_set_budget(struct disk *port, struct budget *budget)
+void disk_os_set_budget(struct disk *port, struct budget *budget, bool reads_for_uploads)
 {
-	((struct disk_os *)port)->budget = budget;
+	((struct disk_os *)port)->payer = (struct pieces_os_payer){ budget, reads_for_uploads };
 }

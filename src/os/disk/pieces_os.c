@@ -22,11 +22,20 @@ static uint64_t choose_piece(const struct budget *budget, uint64_t left)
 }
 
 /* A thread pays before its piece. If all paid afterwards, their first pieces would be one burst. */
-static void wait_for_turn(struct budget *budget, uint64_t bytes, uint64_t deadline_us)
+static void wait_for_turn(struct pieces_os_payer payer, uint64_t bytes, uint64_t deadline_us)
 {
-	uint64_t began_us = now_us(), us = budget ? budget_pay(budget, bytes, began_us) : 0;
+	uint64_t began_us = now_us();
 
-	if (us > 0 && began_us < deadline_us)
+	if (!payer.budget)
+		return;
+	/* Those who no longer wait would keep the debt at its limit, and starve those who do. */
+	if (began_us >= deadline_us) {
+		atomic_fetch_add(&payer.budget->spent_bytes, bytes);
+		return;
+	}
+	uint64_t us = (payer.keeps_up ? budget_pay_to_keep_up : budget_pay)(payer.budget, bytes, began_us);
+
+	if (us > 0)
 		(void)usleep((useconds_t)min(us, deadline_us - began_us));
 }
 
@@ -48,16 +57,16 @@ static bool read_piece(const struct budget *budget, int file, uint64_t off, uint
 	return is_read;
 }
 
-void pieces_os_read_ahead(struct budget *budget, struct disk *disk, const struct disk_op *op)
+void pieces_os_read_ahead(struct pieces_os_payer payer, struct disk *disk, const struct disk_op *op)
 {
 	uint64_t end = op->off + op->len;
 
 	for (uint64_t off = op->off, bytes; off < end; off += bytes) {
-		bytes = choose_piece(budget, end - off);
+		bytes = choose_piece(payer.budget, end - off);
 		if (disk->calls->is_warm(disk, op->file, off, bytes))
 			continue;
-		wait_for_turn(budget, bytes, op->submitted_us + BUDGET_READ_US_MAX);
-		if (!read_piece(budget, op->file, off, bytes))
+		wait_for_turn(payer, bytes, op->submitted_us + BUDGET_READ_US_MAX);
+		if (!read_piece(payer.budget, op->file, off, bytes))
 			return;
 	}
 }
@@ -72,14 +81,14 @@ int pieces_os_write_at_once(int file, uint64_t off, uint64_t bytes)
 	return errno == ENOSPC || errno == EDQUOT ? E_NOSPC : E_IO;
 }
 
-int pieces_os_write(struct budget *budget, int file, uint64_t off, uint64_t bytes)
+int pieces_os_write(struct pieces_os_payer payer, int file, uint64_t off, uint64_t bytes)
 {
 	int err = OK;
 
 	for (uint64_t end = off + bytes; off < end && err == OK;) {
-		uint64_t piece = choose_piece(budget, end - off);
+		uint64_t piece = choose_piece(payer.budget, end - off);
 
-		wait_for_turn(budget, piece, UINT64_MAX);
+		wait_for_turn(payer, piece, UINT64_MAX);
 		err = pieces_os_write_at_once(file, off, piece);
 		off += piece;
 	}

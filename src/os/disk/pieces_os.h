@@ -11,10 +11,15 @@
 #include "io/budget.h"
 #include "io/disk.h"
 
+struct pieces_os_payer {
+	struct budget *budget;
+	bool keeps_up;			/* with the producers: budget_pay_to_keep_up() */
+};
+
 /* Brings the range of a request into the page cache. Errors are left to the read that follows. */
-void pieces_os_read_ahead(struct budget *budget, struct disk *disk, const struct disk_op *op);
+void pieces_os_read_ahead(struct pieces_os_payer payer, struct disk *disk, const struct disk_op *op);
 /* See write_behind() of io/disk.h. */
-int pieces_os_write(struct budget *budget, int file, uint64_t off, uint64_t bytes);
+int pieces_os_write(struct pieces_os_payer payer, int file, uint64_t off, uint64_t bytes);
 /* Writes a range in one piece, outside the budget. 0 bytes: up to the end. */
 int pieces_os_write_at_once(int file, uint64_t off, uint64_t bytes);
 

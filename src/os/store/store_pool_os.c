@@ -213,7 +213,7 @@ static bool pace(struct store_job *job, size_t len)
 
 	/* Only records come from a file. A manifest or a restore point must not wait behind them. */
 	if (upload_budget && job->body_at < job->copy.put.file_len)
-		due = max(due, now + budget_pay_upload(upload_budget, len, now));
+		due = max(due, now + budget_pay_to_keep_up(upload_budget, len, now));
 	return due > now ? store_job_sleep(job, due - now) : !job->cancelled;
 }
 

@@ -95,6 +95,6 @@ Test(budget, uploads_get_the_producers_rate_and_the_budget)
 	uint64_t last_us = 0;
 
 	for (int i = 0; i < 100; i++)
-		last_us = max(last_us, budget_pay_upload(&b, 100000, 100000000));
+		last_us = max(last_us, budget_pay_to_keep_up(&b, 100000, 100000000));
 	cr_assert(last_us > 900000 && last_us <= 1000000, "%lu", last_us);
 }
