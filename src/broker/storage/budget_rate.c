@@ -17,7 +17,11 @@
  * BUDGET-1. A follower's sync is only a part of a commit, which its leader watches too. And a replaced broker learns
  * this wait while it has few in-sync replicas, so a tight limit would stop its copies each time that more have joined.
  */
-static const uint64_t slack_us[BUDGET_WAITS] = { [BUDGET_COMMIT] = 10000, [BUDGET_FOLLOWER_SYNC] = 60000 };
+static const uint64_t slack_us[BUDGET_WAITS] = {
+	[BUDGET_COMMIT] = 10000,
+	[BUDGET_FOLLOWER_SYNC] = 60000,
+	[BUDGET_DISK_SYNC] = 60000,
+};
 
 static uint64_t median_us(const struct budget_baseline *b)
 {
@@ -49,6 +53,9 @@ static uint64_t judge_waits(struct budget_rate *r, const struct budget_period *p
 		uint64_t wait_us = period->mean_wait_us[i];
 
 		if (wait_us == 0)
+			continue;
+		/* A round of the journal may be for copies alone, and does not show that a producer waits. */
+		if (i == BUDGET_DISK_SYNC && worst == 0)
 			continue;
 		if (is_undisturbed)
 			learn_wait(&r->baselines[i], wait_us);

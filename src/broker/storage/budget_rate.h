@@ -19,6 +19,7 @@
 enum budget_wait {
 	BUDGET_COMMIT,			/* of producers, where this broker leads */
 	BUDGET_FOLLOWER_SYNC,		/* of appends that other brokers' producers wait for */
+	BUDGET_DISK_SYNC,		/* the duration of any sync for producers' records, a leader's too */
 	BUDGET_WAITS,
 };
 

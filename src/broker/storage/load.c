@@ -21,6 +21,7 @@ static struct load_reading read_load(const struct storage *st)
 		.at_us = env->clock->mono_us(env->clock),
 		.background_bytes = atomic_load(&bell_budget(env->bells)->spent_bytes),
 		.producer_bytes = st->load.producer_bytes,
+		.waits[BUDGET_DISK_SYNC] = st->load.syncs,
 	};
 
 	for (int i = 0; i < env->workers; i++)
@@ -50,6 +51,12 @@ static void publish_budget(struct storage *st, const struct load_reading *now)
 	atomic_store(&budget->bytes_per_s, st->load.rate.bytes_per_s);
 	atomic_store(&budget->producer_bytes_per_s, st->load.rate.producer_bytes_per_s);
 	atomic_store(&budget->piece_bytes, budget_rate_piece_bytes(&st->load.rate));
+}
+
+void load_note_sync(struct storage *st, uint64_t took_us)
+{
+	st->load.syncs.count++;
+	st->load.syncs.us += took_us;
 }
 
 void load_note_progress(struct storage *st, struct sync_lag *lag, const struct part_view *v)

@@ -117,6 +117,7 @@ struct load_watch {			/* load.c */
 	struct loop_timer timer;
 	struct budget_rate rate;
 	struct load_reading last;
+	struct wait_total syncs;	/* BUDGET_DISK_SYNC */
 	uint64_t producer_bytes;	/* appended, but not as background work */
 };
 
@@ -275,6 +276,8 @@ void backlog_begin_bulk_sync(struct storage *st);
 void backlog_end_bulk_sync(struct storage *st, uint64_t bytes);
 
 void load_init(struct storage *st);
+/* Followers may commit without the leader's disk, whose queue no other wait would then show. */
+void load_note_sync(struct storage *st, uint64_t took_us);
 /* At each look at a replica. */
 void load_note_progress(struct storage *st, struct sync_lag *lag, const struct part_view *v);
 

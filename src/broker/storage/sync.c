@@ -207,6 +207,8 @@ static void note_end(const struct job *j)
 	/* An unhurried sync has waited for a thread, which says nothing about the volume. */
 	if (!j->unhurried && j->err == OK)
 		saturation_note_sync(&st->saturation, j->began_us, now_us, bytes);
+	if (!j->unhurried && !storage_slot(st, j->slot)->is_background)
+		load_note_sync(st, now_us - j->began_us);
 }
 
 static void op_done(struct disk_op *op, int err)
