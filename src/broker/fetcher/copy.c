@@ -26,6 +26,7 @@
 #define REQUEST_PARTITIONS 200		/* the leader measures each with a system call for a segment */
 #define HELD_US 5000			/* between two looks at whether the disk has caught up */
 #define SKIP_US 50000			/* a copy that got no records leaves the next pieces to the others */
+#define COPYING_US (BUDGET_DEBT_US_MAX + 500000)	/* outlasts the longest pause between two pieces */
 #define BACKOFF_MIN_US 5000
 #define OFFSET_BYTES 1024		/* assumed where the leader does not measure */
 
@@ -131,7 +132,10 @@ static void note_measurement(struct copier *c, struct replica *r, const struct f
 	c->is_measured = data->bytes_left >= 0;
 	if (c->is_measured)
 		bytes = (uint64_t)min(data->bytes_left, INT64_MAX / 1000000);
-	if (copy->measured_us != 0) {
+	/* The leader could not open its files. The next measurement would look like an immense inflow. */
+	if (bytes == 0)
+		bytes = copy->bytes_left;
+	if (copy->bytes_left + copy->excess_bytes > 0 && copy->measured_us != 0) {
 		uint64_t added = copy->excess_bytes + bytes - min(bytes, copy->bytes_left);
 
 		add_to_average(&copy->inflow_bytes_per_s, added * 1000000 / (now_us - copy->measured_us));
@@ -164,14 +168,11 @@ static void apply_partition(struct source *s, struct replica *r, const struct fe
 		note_measurement(&s->copier, r, data, now_us);
 	r->copy.excess_bytes += bytes - min(bytes, r->copy.bytes_left);
 	r->copy.bytes_left -= min(bytes, r->copy.bytes_left);
-	/* The leader's throttle, or its damaged segment, must not hold up the rest of the queue. */
-	if (bytes == 0 && r->copy.wants_records)
-		r->copy.skip_until_us = now_us + SKIP_US;
 	if (r->progress_us == progress_us)
 		return;
 	s->copier.progress_us = now_us;
 	if (!r->throttled || f->rate == 0)
-		atomic_store(&bell_volume_load(f->env->bells)->copying_until_us, now_us + BUDGET_DEBT_US_MAX);
+		atomic_store(&bell_volume_load(f->env->bells)->copying_until_us, now_us + COPYING_US);
 }
 
 static void pay_for_response(struct source *s, uint64_t bytes, int32_t leader_pause_ms, uint64_t now_us)
@@ -208,9 +209,13 @@ static void on_response(void *ctx, int err, const void *response)
 			const struct fetch_response_partition_data *data = &m->responses[t].partitions[i];
 			struct replica *r = fetcher_find_replica(s, &m->responses[t].topic_id, data->partition_index);
 
-			if (r && r->copy.is_requested)	/* FETCH-1 */
-				apply_partition(s, r, data, now_us);
 			bytes += (uint64_t)max(data->records.len, 0);
+			if (!r || !r->copy.is_requested)	/* FETCH-1 */
+				continue;
+			/* The leader's throttle, or its damaged segment, must not hold up the rest of the queue. */
+			if (bytes == 0 && r->copy.wants_records)
+				r->copy.skip_until_us = now_us + SKIP_US;
+			apply_partition(s, r, data, now_us);
 			bell_beat(s->fetcher->env->bells, fetcher_now_us(s->fetcher) / 1000);
 		}
 	source_note_stored(s, bytes, now_us);
