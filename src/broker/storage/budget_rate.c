@@ -11,6 +11,7 @@
 #define HEADROOM 3			/* the rate is at most so many times what is used of it */
 #define DISTURBED_PERIODS_MAX 480	/* two minutes */
 #define LEARNING_PERIODS 14		/* for the queue to empty, and for more than half of a baseline's samples */
+#define SEVERE_PERCENT 300		/* of a wait's limit */
 #define CAUTIOUS_PERIODS 32		/* so many calm ones show that the limit has moved */
 
 /*
@@ -44,28 +45,39 @@ static void learn_wait(struct budget_baseline *b, uint64_t wait_us)
 	b->n = min(b->n + 1, (uint32_t)BUDGET_SAMPLES);
 }
 
-/* The worse of the waits, in percent of its limit. 0: no wait has ended. */
+static void judge_wait(struct budget_rate *r, enum budget_wait kind, uint64_t wait_us, bool is_undisturbed)
+{
+	struct budget_baseline *b = &r->baselines[kind];
+
+	if (is_undisturbed)
+		learn_wait(b, wait_us);
+	uint64_t baseline_us = median_us(b), limit_us = baseline_us * 3 / 2 + slack_us[kind];
+
+	/* A baseline from an overload must not outlast it: background work would keep the waits as long. */
+	if (!is_undisturbed && wait_us + slack_us[kind] < baseline_us / 4)
+		r->learning_periods = LEARNING_PERIODS;
+	b->percent = 1 + 100 * wait_us / limit_us;
+	b->silent_us = 0;
+}
+
+/* The worst of the waits, in percent of its limit. 0: no producer's wait has ended. */
 static uint64_t judge_waits(struct budget_rate *r, const struct budget_period *period, bool is_undisturbed)
 {
 	uint64_t worst = 0;
 
-	for (int i = 0; i < BUDGET_WAITS; i++) {
-		uint64_t wait_us = period->mean_wait_us[i];
+	for (enum budget_wait kind = 0; kind < BUDGET_WAITS; kind++) {
+		struct budget_baseline *b = &r->baselines[kind];
 
-		if (wait_us == 0)
-			continue;
-		/* A round of the journal may be for copies alone, and does not show that a producer waits. */
-		if (i == BUDGET_DISK_SYNC && worst == 0)
-			continue;
-		if (is_undisturbed)
-			learn_wait(&r->baselines[i], wait_us);
-		uint64_t baseline_us = median_us(&r->baselines[i]), limit_us = baseline_us * 3 / 2 + slack_us[i];
-
-		/* A baseline from an overload must not outlast it: background work would keep the waits as long. */
-		if (!is_undisturbed && wait_us + slack_us[i] < baseline_us / 4)
-			r->learning_periods = LEARNING_PERIODS;
-		worst = max(worst, 1 + 100 * wait_us / limit_us);
+		b->silent_us += period->us;
+		if (period->mean_wait_us[kind] > 0)
+			judge_wait(r, kind, period->mean_wait_us[kind], is_undisturbed);
+		/* Long waits end in few periods. The others must not look calm because of another, short wait. */
+		if (b->silent_us < UNAWAITED_US)
+			worst = max(worst, b->percent);
 	}
+	/* A round of the journal may be for copies alone, so a sync does not show that a producer waits. */
+	if (period->mean_wait_us[BUDGET_COMMIT] == 0 && period->mean_wait_us[BUDGET_FOLLOWER_SYNC] == 0)
+		return 0;
 	return worst;
 }
 
@@ -88,6 +100,9 @@ static uint64_t lower_rate(struct budget_rate *r, uint64_t rate, uint64_t percen
 	if (r->calm_periods > 0)
 		r->harmful_bytes_per_s = rate;
 	r->calm_periods = 0;
+	/* Small steps would leave the volume overloaded for so long that it counted as slow. */
+	if (percent >= SEVERE_PERCENT)
+		return rate / 2;
 	/* The queue takes some periods to empty. Further steps would end far below what the volume has left. */
 	if (is_draining)
 		return rate;
@@ -105,7 +120,7 @@ static uint64_t raise_rate(struct budget_rate *r, uint64_t rate, uint64_t percen
 	if (is_near_limit && r->calm_periods < CAUTIOUS_PERIODS)
 		return rate + room / 16;
 	/* The nearer the wait is to its limit, the less of the room is taken. */
-	return rate + room * (100 - percent) / 100;
+	return rate + min(room * (100 - percent) / 100, rate / 3);
 }
 
 static uint64_t next_rate(struct budget_rate *r, uint64_t rate, uint64_t percent)

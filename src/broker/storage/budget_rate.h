@@ -33,6 +33,8 @@ struct budget_period {
 struct budget_baseline {		/* a ring of undisturbed waits */
 	uint64_t us[BUDGET_SAMPLES];
 	uint32_t n, next;
+	uint64_t percent;		/* the last such wait, of its limit */
+	uint64_t silent_us;		/* since that wait ended */
 };
 
 struct budget_rate {			/* all zero but the first member: no limit */
@@ -41,7 +43,7 @@ struct budget_rate {			/* all zero but the first member: no limit */
 	uint64_t used_bytes_per_s, producer_bytes_per_s;	/* moving averages */
 	uint64_t unawaited_us;		/* since the last period in which a wait ended */
 	uint64_t harmful_bytes_per_s;	/* the rate at which waits last became too long; 0: none is known */
-	uint64_t last_percent;		/* the worse of the last waits, in percent of its limit */
+	uint64_t last_percent;		/* the worst of the last waits, in percent of its limit */
 	uint32_t disturbed_periods;	/* in a row, with more background work than the least rate */
 	uint32_t learning_periods;	/* that are left at the least rate, to learn the baselines again */
 	uint32_t calm_periods;		/* in a row, in which waits were within their limits */

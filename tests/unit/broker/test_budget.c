@@ -98,3 +98,17 @@ Test(budget, uploads_get_the_producers_rate_and_the_budget)
 		last_us = max(last_us, budget_pay_to_keep_up(&b, 100000, 100000000));
 	cr_assert(last_us > 900000 && last_us <= 1000000, "%lu", last_us);
 }
+
+Test(budget, quick_commits_do_not_hide_syncs_that_take_a_second)
+{
+	run(10, 8 * MB, 0);
+	run(10, 8 * MB, 100 * MB);
+	for (int i = 0; i < 2 * PERIODS_PER_S; i++) {
+		struct budget_period period = { .us = BUDGET_PERIOD_US, .producer_bytes = 2 * MB, .is_owed = true };
+
+		period.mean_wait_us[BUDGET_COMMIT] = 20000;
+		period.mean_wait_us[BUDGET_DISK_SYNC] = i % PERIODS_PER_S == 0 ? 1000000 : 0;
+		budget_rate_end_period(&rate, &period);
+	}
+	cr_assert_leq(rate.bytes_per_s, MB);
+}
