@@ -123,6 +123,23 @@ static void back_off(struct source *s)
 	c->retry_us = fetcher_now_us(s->fetcher) + c->backoff_us;
 }
 
+/*
+ * COPY-3 across a restart of the log, where bytes cannot be compared, but offsets can. A copy that retention overtakes
+ * between any two measurements would otherwise never get credit, and so be overtaken for ever.
+ */
+static void estimate_inflow(struct replica *r, int64_t high_watermark, uint64_t bytes_left, uint64_t now_us)
+{
+	struct copy_state *copy = &r->copy;
+	uint64_t us = now_us - copy->high_watermark_us;
+
+	if (us < MEASURE_US / 2 || high_watermark <= r->offset || high_watermark <= copy->high_watermark)
+		return;
+	uint64_t missing = (uint64_t)high_watermark - (uint64_t)r->offset;
+	uint64_t added = min((uint64_t)high_watermark - (uint64_t)copy->high_watermark, missing);
+
+	add_to_average(&copy->inflow_bytes_per_s, bytes_left / missing * added * 1000000 / us);
+}
+
 static void note_measurement(struct copier *c, struct replica *r, const struct fetch_response_partition_data *data,
 			     uint64_t now_us)
 {
@@ -140,6 +157,10 @@ static void note_measurement(struct copier *c, struct replica *r, const struct f
 
 		add_to_average(&copy->inflow_bytes_per_s, added * 1000000 / (now_us - copy->measured_us));
 	}
+	if (copy->measured_us == 0 && copy->high_watermark_us != 0)
+		estimate_inflow(r, data->high_watermark, bytes, now_us);
+	copy->high_watermark = data->high_watermark;
+	copy->high_watermark_us = now_us;
 	copy->bytes_left = bytes;
 	copy->excess_bytes = 0;
 	copy->measured_us = now_us;

@@ -60,6 +60,8 @@ struct copy_state {			/* of a replica that is a copy */
 	bool wants_records;		/* in that request */
 	uint64_t bytes_left;
 	uint64_t measured_us;		/* when the leader last told bytes_left; 0: it is not known */
+	int64_t high_watermark;		/* at the last measurement, also if the log has restarted since */
+	uint64_t high_watermark_us;
 	uint64_t excess_bytes;		/* received since then beyond bytes_left */
 	uint64_t inflow_bytes_per_s;	/* that producers add to the leader's log */
 	uint64_t skip_until_us;
