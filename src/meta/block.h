@@ -13,7 +13,7 @@
 #include "meta/streams_config.h"
 
 #define BLOCK_MAGIC 0x4d4f4c44494d4731u	/* "MOLDIMG1" */
-#define BLOCK_VERSION 15
+#define BLOCK_VERSION 16
 
 struct block_text {
 	uint32_t at;

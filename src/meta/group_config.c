@@ -5,6 +5,7 @@
 
 #define BY_DURATION "by_duration:"
 #define DURATION_MS_MAX (INT64_C(1) << 60)
+#define DELAY_MS_MIN 1000		/* a smaller number was probably meant as seconds or minutes */
 
 /* The units of ISO 8601 that Java's Duration takes, in their order. */
 static const struct {
@@ -86,4 +87,12 @@ bool group_config_parse_reset(struct str text, enum image_reset *ret, int64_t *r
 		return false;
 	*ret = IMAGE_RESET_BY_DURATION;
 	return true;
+}
+
+bool group_config_parse_delay(struct str text, int64_t *ret_ms)
+{
+	if (conf_parse_int(conf_trim(text), ret_ms) && (*ret_ms == -1 || *ret_ms == 0 || *ret_ms >= DELAY_MS_MIN))
+		return true;
+	*ret_ms = 0;
+	return false;
 }

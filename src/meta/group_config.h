@@ -15,6 +15,7 @@
 #define GROUP_CONFIG_RESET "share.auto.offset.reset"
 #define GROUP_CONFIG_ISOLATION "share.isolation.level"
 #define GROUP_CONFIG_RENEW "share.renew.acknowledge.enable"
+#define GROUP_CONFIG_DELAY "delay.warning.ms"
 #define GROUP_CONFIG_KEY_MAX 300	/* so that its path fits META_PATH_MAX */
 
 /* The name of a group's node: its id, with every byte but letters, digits, "-" and "_" as %XX. Null: too long. */
@@ -40,5 +41,7 @@ static inline struct str group_config_key(struct str group, char room[GROUP_CONF
 
 /* Parses share.auto.offset.reset. False: it is malformed, and *ret is the default. */
 bool group_config_parse_reset(struct str text, enum image_reset *ret, int64_t *ret_ms);
+/* The same for delay.warning.ms. */
+bool group_config_parse_delay(struct str text, int64_t *ret_ms);
 
 #endif

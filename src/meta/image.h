@@ -37,6 +37,7 @@ struct image_conf {			/* a topic's effective settings; names and units as Kafka'
 	int64_t local_retention_ms, local_retention_bytes;	/* -2 is replaced by the total retention */
 	int64_t copy_lag_ms, copy_lag_bytes;	/* remote.copy.lag.*; -1: no lag is ever reached */
 	int64_t retention_paused_until_ms;
+	int64_t transaction_warning_ms;
 	uint32_t min_dirty_ppm;		/* min.cleanable.dirty.ratio, in millionths */
 	uint32_t max_decompressed_bytes;
 	uint32_t producer_age_ms;	/* the broker's producer.id.expiration.ms */
@@ -182,6 +183,7 @@ struct image_group {			/* a group's own settings; 0: the broker's, or the defaul
 	enum image_reset reset;
 	int64_t reset_ms;		/* by duration: how far back */
 	uint32_t read_committed, renew_disabled;
+	int64_t delay_warning_ms;	/* of any group; -1: no delay is a warning */
 };
 
 /* Checks a block once (E_BAD, E_VERSION); the handle borrows it. Free with image_close(). */

@@ -194,6 +194,7 @@ static void topic_conf(const struct meta *m, const struct conf *c, int32_t self,
 	tier_conf(m, c, self, t, r);
 	r->backed_up = number(m, c, self, t, 1, "backup.enable") == 1;
 	r->retention_paused_until_ms = number(m, c, self, t, 1, "retention.paused.until.ms");
+	r->transaction_warning_ms = number(m, c, self, t, 1, "transaction.warning.ms");
 }
 
 /* The same out of what was kept. A topic's replicas count only for the default of min.insync.replicas. */
@@ -514,6 +515,7 @@ static struct image_group group_settings(const struct meta *m, struct str key)
 	const char *reset = meta_conf_get(m, "groups", key, GROUP_CONFIG_RESET);
 	const char *isolation = meta_conf_get(m, "groups", key, GROUP_CONFIG_ISOLATION);
 	const char *renew = meta_conf_get(m, "groups", key, GROUP_CONFIG_RENEW);
+	const char *delay = meta_conf_get(m, "groups", key, GROUP_CONFIG_DELAY);
 	bool enabled = true;
 	struct image_group g = {
 		.session_ms = group_setting(m, key, GROUP_CONFIG_SESSION),
@@ -529,6 +531,8 @@ static struct image_group group_settings(const struct meta *m, struct str key)
 
 	if (reset)
 		group_config_parse_reset(str_of(reset), &g.reset, &g.reset_ms);
+	if (delay)
+		group_config_parse_delay(str_of(delay), &g.delay_warning_ms);
 	return g;
 }
 

@@ -174,7 +174,7 @@ struct str control_check_streams(struct control *x, const struct str *kv, uint32
 
 /* ---- control_group.c ---- */
 
-#define CONTROL_GROUP_SETTINGS (12 + CONTROL_STREAMS_SETTINGS)
+#define CONTROL_GROUP_SETTINGS (13 + CONTROL_STREAMS_SETTINGS)
 
 /* The key under which a group's settings are stored, or Kafka's error code. */
 int16_t control_group_key(struct control *x, struct str group, struct str *ret_key, struct str *ret_msg);

@@ -9,7 +9,7 @@
 #define SOURCE_GROUP 8			/* DescribeConfigs: DYNAMIC_GROUP_CONFIG */
 
 enum { SESSION, HEARTBEAT, SHARE_SESSION, SHARE_HEARTBEAT, LOCK, DELIVERY_LIMIT, RECORD_LOCKS, NUMBERS };
-enum { RESET, ISOLATION, RENEW, LETTER_TOPIC, LETTER_COPY, CHOICES };
+enum { RESET, ISOLATION, RENEW, LETTER_TOPIC, LETTER_COPY, DELAY, CHOICES };
 #define SETTINGS (NUMBERS + CHOICES)
 _Static_assert(SETTINGS + CONTROL_STREAMS_SETTINGS == CONTROL_GROUP_SETTINGS, "callers make room for all of them");
 
@@ -45,6 +45,9 @@ static const struct conf_def choices[CHOICES] = {
 			   .doc = "The topic that gets a dead letter for each record that a share group gives up." },
 	[LETTER_COPY] = { .name = DEAD_LETTERS_COPY, .def = "false", .valid = "", .type = CONF_BOOLEAN,
 			  .doc = "Whether a dead letter has the record's key, value and headers." },
+	[DELAY] = { .name = GROUP_CONFIG_DELAY, .def = "0", .valid = "", .type = CONF_LONG,
+		    .doc = "How long a record may wait for the group before moldau health warns. "
+			   "0: the default rules apply. -1: any time." },
 };
 
 int16_t control_group_key(struct control *x, struct str group, struct str *ret_key, struct str *ret_msg)
@@ -105,6 +108,9 @@ static struct str check_choice(struct control *x, struct str name, struct str va
 	if (str_is(name, GROUP_CONFIG_RENEW) || str_is(name, DEAD_LETTERS_COPY))
 		return conf_parse_bool(value, &enabled) ? STR_NULL :
 							  control_text(x, "", name, " must be true or false.");
+	if (str_is(name, GROUP_CONFIG_DELAY))
+		return group_config_parse_delay(value, &ms) ? STR_NULL
+			: STR(GROUP_CONFIG_DELAY " must be 1000 or more milliseconds, 0 for the default rules, or -1.");
 	if (str_is(name, DEAD_LETTERS_TOPIC))
 		return control_check_dead_letter_topic(x, value);
 	return control_text(x, "Unknown group config name: ", name, "");

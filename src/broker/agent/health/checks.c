@@ -86,7 +86,14 @@ static void check_connections(struct checker *c, const struct image *image)
 	add_if(c, is_near(most, c->env->disk->files_max), PROBLEM_DESCRIPTORS_NEAR_LIMIT, detail);
 }
 
-static void check_transaction(struct checker *c, const struct meta_topic *topic, int32_t index, uint64_t limit_us)
+static bool is_open_too_long(const struct checker *c, struct meta_topic *topic, uint64_t open_us, uint64_t default_us)
+{
+	int64_t own_ms = meta_topic_conf(c->agent->m, c->env->conf, c->env->node_id, topic)->transaction_warning_ms;
+
+	return own_ms > 0 ? open_us / 1000 > (uint64_t)own_ms : open_us > default_us;
+}
+
+static void check_transaction(struct checker *c, struct meta_topic *topic, int32_t index, uint64_t limit_us)
 {
 	const struct meta_part *part = &topic->parts[index];
 	struct held_offset *held = &c->agent->health->held[part->slot];
@@ -99,7 +106,7 @@ static void check_transaction(struct checker *c, const struct meta_topic *topic,
 		held->since_us = 0;
 	} else if (held->since_us == 0 || held->offset != view.last_stable) {
 		*held = (struct held_offset){ view.last_stable, now_us };
-	} else if (now_us - held->since_us > limit_us) {
+	} else if (is_open_too_long(c, topic, now_us - held->since_us, limit_us)) {
 		snprintf(detail, sizeof detail, "%lld", (long long)held->offset);
 		add_problem(c, PROBLEM_TRANSACTION_STUCK, str_of(topic->name), index, detail);
 	}

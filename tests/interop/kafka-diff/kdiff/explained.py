@@ -42,7 +42,8 @@ EXPLAINED = [
     Rule("own-settings", "Settings that only Moldau has are listed beside Kafka's",
          lambda case, api, version, path, k, m: k == "<none>" and
          path.endswith(("configs[durability]", "configs[backup.enable]", "configs[remote.log.msk.disable.policy]",
-                        "configs[retention.paused.until.ms]"))),
+                        "configs[retention.paused.until.ms]", "configs[transaction.warning.ms]",
+                        "configs[delay.warning.ms]"))),
     Rule("no-loggers", "Moldau has no loggers whose level could be set, so none is listed",
          # without types all are listed, and the broker's logger has the broker's name: 1
          lambda case, api, version, path, k, m: api == "ListConfigResources" and (case == "types [8]" and m == "<none>" or
