@@ -6,6 +6,9 @@
 #include "base/minmax.h"
 
 #define READ_TRIES 1000			/* a writer that died in an entry never finishes it */
+#define RECURRENCES_MIN 3
+#define RECURRENCE_MIN_MS 5000
+#define RECURRENCE_MAX_MS 60000
 
 _Static_assert(PROBLEMS_N <= PROBLEM_CODES_MAX, "a board has a cell for every code");
 
@@ -124,6 +127,23 @@ void problem_board_visit(const struct problem_board *board, uint64_t now_us, pro
 			      false);
 }
 
+uint32_t problem_recur(struct problem_recurrence *r, uint64_t now_ms, uint32_t pause_ms, int64_t window_ms)
+{
+	uint32_t period_ms = (uint32_t)clamp(window_ms / 10, RECURRENCE_MIN_MS, RECURRENCE_MAX_MS);
+
+	if (r->times == 0 || now_ms - r->last_ms > pause_ms)
+		*r = (struct problem_recurrence){ .first_ms = now_ms, .last_ms = now_ms, .times = 1 };
+	/* One mishap refuses all the requests that are in flight, so it counts once in a second. */
+	if (now_ms - r->last_ms < 1000)
+		return 0;
+	r->longest_pause_ms = max(r->longest_pause_ms, (uint32_t)(now_ms - r->last_ms));
+	r->last_ms = now_ms;
+	r->times += r->times < RECURRENCES_MIN;
+	if (window_ms == 0 || r->times < RECURRENCES_MIN || now_ms - r->first_ms < period_ms)
+		return 0;
+	return max(period_ms, min(2 * r->longest_pause_ms, pause_ms));
+}
+
 static bool skip_word(const char **at, const char *word)
 {
 	if (strncmp(*at, word, strlen(word)) != 0)
@@ -155,9 +175,16 @@ const char *problem_severity_name(enum problem_severity severity)
 const char *problem_subject_name(enum problem_subject subject)
 {
 	static const char *const names[] = {
-		[SUBJECT_CLUSTER] = "cluster", [SUBJECT_BROKER] = "broker", [SUBJECT_QUORUM_NODE] = "quorum_node",
-		[SUBJECT_PARTITION] = "partition", [SUBJECT_TOPIC] = "topic", [SUBJECT_GROUP] = "group",
-		[SUBJECT_MIRROR] = "mirror", [SUBJECT_FILE] = "file", [SUBJECT_CERTIFICATE] = "certificate",
+		[SUBJECT_CLUSTER] = "cluster",
+		[SUBJECT_BROKER] = "broker",
+		[SUBJECT_QUORUM_NODE] = "quorum_node",
+		[SUBJECT_PARTITION] = "partition",
+		[SUBJECT_TOPIC] = "topic",
+		[SUBJECT_GROUP] = "group",
+		[SUBJECT_MIRROR] = "mirror",
+		[SUBJECT_FILE] = "file",
+		[SUBJECT_CERTIFICATE] = "certificate",
+		[SUBJECT_CLIENT] = "client",
 	};
 
 	return names[subject];

@@ -33,7 +33,10 @@ enum problem_severity { SEVERITY_ERROR, SEVERITY_WARNING };
 
 enum problem_subject {
 	SUBJECT_CLUSTER, SUBJECT_BROKER, SUBJECT_QUORUM_NODE, SUBJECT_PARTITION, SUBJECT_TOPIC, SUBJECT_GROUP,
-	SUBJECT_MIRROR, SUBJECT_FILE, SUBJECT_CERTIFICATE,
+	SUBJECT_MIRROR,
+	SUBJECT_FILE,
+	SUBJECT_CERTIFICATE,
+	SUBJECT_CLIENT,
 };
 
 struct problem_type {
@@ -87,6 +90,20 @@ void problem_board_clear(struct problem_board *board);
 /* is_named false: it stands for the subjects that found no room, and has only a code. */
 typedef void problem_visitor(void *user, const struct problem *problem, int64_t since_ms, bool is_named);
 void problem_board_visit(const struct problem_board *board, uint64_t now_us, problem_visitor *visit, void *user);
+
+#define PROBLEM_PAUSE_MS 360000		/* Kubernetes restarts a failing container only every five minutes */
+
+struct problem_recurrence {		/* of an event that is a problem if it keeps happening; zero: it never has */
+	uint64_t first_ms, last_ms;
+	uint32_t times, longest_pause_ms;
+};
+
+/*
+ * Counts the event. It keeps happening once it has come three times over a minute, or over a tenth of a shorter
+ * group.stall.warning.ms. A pause above pause_ms starts the count again. Returns the hold time of a report that is
+ * due now, or else 0.
+ */
+uint32_t problem_recur(struct problem_recurrence *r, uint64_t now_ms, uint32_t pause_ms, int64_t window_ms);
 
 /* Appends a summary or an advice with its placeholders filled in. */
 void problem_format(struct text *out, const char *pattern, const struct problem *problem, int32_t self);

@@ -296,6 +296,7 @@ static void give_up(struct share_window *w, struct share_record *r, const struct
 	r->version = w->version;
 	r->rejected = rejected;
 	w->archiving += rules->dead_letters;
+	w->has_dropped |= !rejected && !rules->dead_letters;
 }
 
 static void release_record(struct share_window *w, struct share_record *r, const struct share_rules *rules)

@@ -46,6 +46,7 @@ struct share_window {			/* SHARE_WINDOW_EMPTY at first */
 	struct share_record *v;
 	int32_t n, cap;
 	int32_t archiving;		/* entries in that state */
+	bool has_dropped;		/* a record at its delivery limit, without a letter. The owner clears it. */
 	int64_t next_expiry_ms;		/* no lock expires before this */
 	uint64_t version;		/* counts the changes of the durable state */
 };

@@ -5,6 +5,7 @@
 #include "base/conf.h"
 #include "broker/coordinator/groups.h"
 #include "broker/coordinator/share/share_letters.h"
+#include "broker/problems.h"
 
 #define SESSION_IDLE_US UINT64_C(600000000)	/* a session normally ends with its connection */
 #define REFUSAL_LOG_INTERVAL_US UINT64_C(60000000)
@@ -348,6 +349,17 @@ void share_leader_schedule(struct gproc *p)
 	p->share.run_scheduled = true;
 }
 
+/* Its lag does not show a group that fails on every record, because a dropped record counts as finished. */
+static void report_drop(struct served_group *group, uint64_t now)
+{
+	struct role_env *env = group->p->env;
+	int64_t window_ms = conf_int(env->conf, "group.stall.warning.ms");
+	uint32_t hold_ms = problem_recur(&group->drops, now / 1000, PROBLEM_PAUSE_MS, window_ms);
+
+	if (hold_ms > 0)
+		hold_problem(env, &(struct problem){ PROBLEM_GROUP_DROPS_RECORDS, group->id, -1, NULL, hold_ms });
+}
+
 static void tick_group(struct served_group *group, uint64_t now)
 {
 	for (struct share_session *session = next_session(group, NULL), *next; session; session = next) {
@@ -359,6 +371,9 @@ static void tick_group(struct served_group *group, uint64_t now)
 		next = next_partition(group, sp);
 		if (sp->window.next_expiry_ms <= (int64_t)(now / 1000))
 			unlock(sp, 0);
+		if (sp->window.has_dropped)
+			report_drop(group, now);
+		sp->window.has_dropped = false;
 		share_letters_tick(sp);
 		if (share_sync_is_due(sp))
 			share_sync_queue(group);

@@ -107,6 +107,7 @@ struct served_group {
 	struct smap partitions, sessions;
 	struct image_group conf;	/* with the broker's values where the group has none */
 	bool has_dead_letters;
+	struct problem_recurrence drops;
 	char letter_fault[PROBLEM_DETAIL_BYTES];	/* why the last attempt to write some failed */
 	struct state_request *request;	/* to the coordinator; one at a time */
 	bool read_last;			/* reads and writes take turns */

@@ -8,6 +8,7 @@
 #include "broker/worker/api/fetch_fillers.h"
 #include "broker/worker/api/guard.h"
 #include "broker/worker/api/replication.h"
+#include "broker/worker/traffic/warnings.h"
 #include "broker/worker/worker.h"
 #include "ipc/fetchers.h"
 #include "part/recovery/damage.h"
@@ -489,6 +490,8 @@ static void serve_consumer(struct fetch *f, uint32_t i, const struct part_view *
 	if (want->offset < v->log_start || want->offset > v->end) {	/* trap 51; only the leader can tell */
 		bool knows = v->leads && !(want->offset > v->end && may_be_replaced(f, g));
 
+		if (knows)
+			warnings_note_out_of_range(f->q, want->offset, v->log_start);
 		set_error(f, g, knows ? KAFKA_OFFSET_OUT_OF_RANGE : KAFKA_NOT_LEADER_OR_FOLLOWER);
 		return;
 	}

@@ -295,22 +295,27 @@ static uint32_t take_refusal_entry(struct ledger *l, const char *address)
 	return l->refusals_n++;
 }
 
-void ledger_note_refusal(struct ledger *l, const struct ledger_refusal *refusal, uint64_t now_us)
+struct ledger_refusal *ledger_note_refusal(struct ledger *l, const struct ledger_refusal *refusal, uint64_t now_us)
 {
 	struct sip hash = hash_who(&refusal->who);
 	struct ledger_repeats repeats = { 0 };
+	struct problem_recurrence recurrence = { 0 };
 
 	sip_more(&hash, refusal->kind, strlen(refusal->kind));
 	sip_more(&hash, refusal->message, strlen(refusal->message));
 	uint64_t key = sip_end(hash);
 	uint32_t i = find_key(l->refusal_keys, l->refusals_n, key);
 
-	if (i == l->refusals_n)
+	if (i == l->refusals_n) {
 		i = take_refusal_entry(l, refusal->who.address);
-	else
+	} else {
 		repeats = l->refusals[i]->repeats;
+		recurrence = l->refusals[i]->recurrence;
+	}
 	repeat(&repeats, now_us);
 	l->refusal_keys[i] = key;
 	*l->refusals[i] = *refusal;
 	l->refusals[i]->repeats = repeats;
+	l->refusals[i]->recurrence = recurrence;
+	return l->refusals[i];
 }

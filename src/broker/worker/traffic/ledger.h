@@ -13,6 +13,7 @@
 #ifndef BROKER_WORKER_TRAFFIC_LEDGER_H
 #define BROKER_WORKER_TRAFFIC_LEDGER_H
 
+#include "base/problem.h"
 #include "base/str.h"
 #include "broker/worker/traffic/window.h"
 
@@ -79,6 +80,7 @@ struct ledger_refusal {
 	struct ledger_name name;
 	char message[640], advice[400], command[640];
 	struct ledger_repeats repeats;
+	struct problem_recurrence recurrence;	/* warnings.h counts it */
 };
 
 struct ledger {
@@ -120,8 +122,8 @@ uint64_t ledger_use_bytes(const struct ledger_use *use, uint64_t now_us);
 /* client NULL: one that has no entry. */
 void ledger_note_writer(struct ledger_partition *partition, const struct ledger_client *client, uint64_t bytes,
 			uint64_t now_us);
-/* Refusals with the same kind, client and message are one, which has the newest advice. `repeats` is ignored. */
-void ledger_note_refusal(struct ledger *l, const struct ledger_refusal *refusal, uint64_t now_us);
+/* Refusals with the same kind, client and message are one, which has the newest advice. It keeps its counts. */
+struct ledger_refusal *ledger_note_refusal(struct ledger *l, const struct ledger_refusal *refusal, uint64_t now_us);
 /* Bit n: it happened n seconds ago. */
 uint64_t ledger_seconds_ago(const struct ledger_repeats *repeats, uint64_t now_us);
 

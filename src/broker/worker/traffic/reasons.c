@@ -6,7 +6,7 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "broker/security.h"
-#include "broker/worker/traffic/ledger.h"
+#include "broker/worker/traffic/warnings.h"
 #include "broker/worker/worker.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
@@ -30,9 +30,9 @@ static void begin(struct ledger_refusal *r, const char *kind, const struct conn 
 		ledger_set_who(&r->who, c->session.identity.principal, c->w->env->net->calls->peer(c->nc), client_id);
 }
 
-static void note(struct worker *w, const struct ledger_refusal *r)
+static struct ledger_refusal *note(struct worker *w, const struct ledger_refusal *r)
 {
-	ledger_note_refusal(w->ledger, r, worker_now_us(w));
+	return ledger_note_refusal(w->ledger, r, worker_now_us(w));
 }
 
 static const char *listener_name(const struct conn *c)
@@ -157,7 +157,7 @@ void reasons_note_denial(struct req *q, enum acl_operation operation, enum acl_r
 		    name.p);
 	}
 	advise_on_denial(&r, q, operation, resource, name);
-	note(q->w, &r);
+	warnings_note_request(q, note(q->w, &r), "it lacks a permission");
 }
 
 /* ---- logins ---- */
@@ -180,7 +180,10 @@ void reasons_note_login(struct req *q, struct str user, const char *mechanism, c
 	SET(r.message, "Its login with %s failed: %s.", mechanism ? mechanism : "a certificate", why);
 	SET(r.advice, "%s", mechanism ? "Check the client's credentials and sasl.mechanism." :
 					"Check ssl.principal.mapping.rules.");
-	note(q->w, &r);
+	struct ledger_refusal *kept = note(q->w, &r);
+
+	if (!r.may_be_harmless)
+		warnings_note_connection(q->w, kept, "its login fails");
 }
 
 void reasons_note_mechanism(struct req *q, struct str asked, const struct str *offered, int32_t offered_n)
@@ -198,7 +201,7 @@ void reasons_note_mechanism(struct req *q, struct str asked, const struct str *o
 		text_str(&t, offered[i]);
 	}
 	text_add(&t, offered_n > 0 ? "." : "");
-	note(q->w, &r);
+	warnings_note_connection(q->w, note(q->w, &r), "its login fails");
 }
 
 void reasons_note_missing_login(const struct req *q)
@@ -208,7 +211,7 @@ void reasons_note_missing_login(const struct req *q)
 	begin(&r, "login", q->conn, q->client_id);
 	SET(r.message, "It sent a request without the SASL login that listener %s needs.", listener_name(q->conn));
 	SET(r.advice, "Set the client's security.protocol to %s.", listener_protocol(q->conn));
-	note(q->w, &r);
+	warnings_note_connection(q->w, note(q->w, &r), "its login fails");
 }
 
 void reasons_note_needless_login(struct req *q)
@@ -219,7 +222,7 @@ void reasons_note_needless_login(struct req *q)
 	q->errors.has_login = true;
 	SET(r.message, "It tried to log in on listener %s, which has no SASL.", listener_name(q->conn));
 	SET(r.advice, "Check the client's port. This one is for security.protocol=%s.", listener_protocol(q->conn));
-	note(q->w, &r);
+	warnings_note_connection(q->w, note(q->w, &r), "its login fails");
 }
 
 void reasons_note_expired_session(const struct req *q)
@@ -246,7 +249,10 @@ void reasons_note_tls(const struct conn *c, const char *why)
 	SET(r.advice, "The client needs security.protocol=%s, must trust the cluster's CA, and must use a host name "
 		      "that the broker's certificate has. Its own certificate, if any, must be from a trusted CA.",
 	    listener_protocol(c));
-	note(c->w, &r);
+	struct ledger_refusal *kept = note(c->w, &r);
+
+	if (!r.may_be_harmless)
+		warnings_note_connection(c->w, kept, "its TLS handshake fails");
 }
 
 void reasons_note_frame_length(const struct conn *c, uint32_t length)
@@ -269,7 +275,13 @@ void reasons_note_frame_length(const struct conn *c, uint32_t length)
 		    length >> 16 == NET_TLS_LENGTH ? "TLS" : "something other than Kafka's protocol", listener_name(c));
 		SET(r.advice, "Check the client's port. This one is for security.protocol=%s.", listener_protocol(c));
 	}
-	note(c->w, &r);
+	struct ledger_refusal *kept = note(c->w, &r);
+
+	/* Whatever else speaks to the port, such as a load balancer's probe, is no Kafka client. */
+	if (c->traffic.is_identified || c->session.logged_in || c->session.phase == SESSION_EXCHANGE)
+		warnings_note_connection(c->w, kept, "its requests are too large");
+	else if (length >> 16 == NET_TLS_LENGTH)
+		warnings_note_connection(c->w, kept, "its TLS handshake fails");
 }
 
 void reasons_note_version(const struct conn *c, struct str client_id, const char *api, int16_t version)
@@ -282,7 +294,7 @@ void reasons_note_version(const struct conn *c, struct str client_id, const char
 	else
 		SET(r.message, "It sent a request of a kind that this broker does not know.");
 	SET(r.advice, "Let the client negotiate its versions, or upgrade it.");
-	note(c->w, &r);
+	warnings_note_connection(c->w, note(c->w, &r), "its version of the protocol is not served");
 }
 
 void reasons_note_malformed(const struct req *q)
@@ -294,7 +306,7 @@ void reasons_note_malformed(const struct req *q)
 	begin(&r, "protocol", q->conn, q->client_id);
 	SET(r.message, "Its %s request of version %d was malformed or too large.", q->api->name, q->version);
 	SET(r.advice, "Its connection was closed. Upgrade the client, or let it ask for less at once.");
-	note(q->w, &r);
+	warnings_note_request(q, note(q->w, &r), "its requests are malformed");
 }
 
 void reasons_note_limit(struct worker *w, const char *address, const char *why)
@@ -304,7 +316,7 @@ void reasons_note_limit(struct worker *w, const char *address, const char *why)
 	ledger_set_who(&r.who, STR(""), address, STR(""));
 	SET(r.message, "Its connection was refused: %s.", why);
 	SET(r.advice, "`moldau clients` shows who holds the connections. Close some, or raise the limit.");
-	note(w, &r);
+	warnings_note_connection(w, note(w, &r), why);
 }
 
 /* ---- records and quotas ---- */
@@ -333,7 +345,7 @@ void reasons_note_batch(struct req *q, const struct uuid *topic_id, int16_t erro
 		    kafka_error_name(error), why ? why : kafka_error_text(error));
 		SET(r.advice, "A retry of the same batch gets the same error.");
 	}
-	note(q->w, &r);
+	warnings_note_request(q, note(q->w, &r), kafka_error_name(error));
 }
 
 void reasons_note_quota(const struct req *q)
@@ -401,5 +413,5 @@ void reasons_note_error(const struct req *q, const struct refused_request *refus
 	SET(r.message, "Its %s request%s got %s: %s.", q->api->name, subject, kafka_error_name(refused->code),
 	    kafka_error_text(refused->code));
 	SET(r.advice, "%s", advise_on_error(refused->code));
-	note(q->w, &r);
+	warnings_note_error(q, note(q->w, &r), refused->code);
 }
