@@ -71,6 +71,7 @@ void consumer_restart_session(struct consumer_member *m)
 {
 	struct shard *s = m->g->s;
 
+	m->heard_ms = s->mono;
 	m->session_timer.fire = on_session_timeout;
 	timers_set(&s->timers, &m->session_timer, s->mono + session_timeout_ms(m));
 }

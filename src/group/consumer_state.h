@@ -46,6 +46,7 @@ struct consumer_member {
 	int64_t bytes;			/* its part of group_port.members_bytes */
 	int64_t joined_ms;		/* monotonic; -1: before this shard was loaded */
 	bool leaving;			/* only within shard_leave(), to count it once */
+	int64_t heard_ms;		/* monotonic: when its session was last renewed */
 	struct gtimer session_timer;
 	struct gtimer rebalance_timer;	/* for revoking partitions, or for a classic member's next join or sync */
 };

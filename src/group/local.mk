@@ -12,7 +12,7 @@ GROUP_SOURCES += src/group/health/findings.c src/group/health/findings.h src/gro
 	src/group/health/log_ends.h src/group/health/positions.c src/group/health/positions.h \
 	src/group/health/progress.c src/group/health/progress.h src/group/health/rebalances.c \
 	src/group/health/rebalances.h src/group/health/watch.c src/group/health/watch.h src/group/health/wording.c \
-	src/group/health/wording.h src/group/health/habits.c src/group/health/habits.h src/group/health/notes.c \
+	src/group/health/wording.h src/group/health/rules.c src/group/health/rules.h src/group/health/notes.c \
 	src/group/health/notes.h src/group/health/observations.c src/group/health/observations.h \
 	src/group/health/stalls.c src/group/health/stalls.h
 GROUP_SOURCES += src/group/streams/describe.c src/group/streams/heartbeat.c src/group/streams/members.c \

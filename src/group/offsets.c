@@ -38,7 +38,6 @@ static void offset_set(struct group *g, struct str topic, int32_t partition, con
 	struct goffset *to = omap_put(&t->offsets, partition);
 
 	g->s->port->offsets_bytes -= to->metadata.p ? OFFSET_BYTES + to->metadata.len : 0;
-	commit_steps_add(&t->steps, to->metadata.p ? to->offset : -1, o->offset);
 	text_drop(&to->metadata);
 	*to = *o;
 	to->partition = partition;

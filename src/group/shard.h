@@ -141,6 +141,8 @@ struct group_port {
 	/* Begins to create a streams group's topics for the caller. Adds to `obstacle` why that fails. */
 	void (*create_topics)(struct group_port *p, struct group_call *c, struct str group,
 			      struct create_topics_request_creatable_topic *topics, int32_t n, struct text *obstacle);
+	/* The group's delay.warning.ms (health/rules.h). May be NULL. */
+	int64_t (*delay_limit_ms)(struct group_port *p, struct str group);
 	/* Tell of a new entry in a group's history (health/rebalances.h), and that it is stable again. May be NULL. */
 	void (*on_rebalance)(struct group_port *p, struct str group, const struct rebalance *entry);
 	void (*on_stable)(struct group_port *p, struct str group, int64_t duration_ms, uint32_t members);

@@ -22,7 +22,24 @@ static uint32_t idle_ms(const struct reader_entry *entry, uint64_t now_ms)
 	return ms > UINT32_MAX - BUSY_MS ? 0 : ms;	/* another worker has read the clock later */
 }
 
-static struct reader_entry *find_entry(struct reader_entry *set, uint64_t key, uint16_t port, uint64_t now_ms)
+/* A consumer that is restarted goes back on a new connection. NULL: none of its others has read on from the offset. */
+static const struct reader_entry *find_earlier_connection(const struct reader_entry *set, uint64_t key, int64_t offset)
+{
+	const struct reader_entry *found = NULL;
+
+	for (const struct reader_entry *entry = set; entry < set + READERS_IN_SET; entry++) {
+		if (LOAD(entry->key) != key || LOAD(entry->rewound_to) != offset)
+			continue;
+		if (LOAD(entry->position) <= (uint64_t)offset << 1)
+			continue;
+		if (!found || LOAD(entry->rewinds) > LOAD(found->rewinds))
+			found = entry;
+	}
+	return found;
+}
+
+static struct reader_entry *find_entry(struct reader_entry *set, uint64_t key, uint16_t port, int64_t offset,
+				       uint64_t now_ms)
 {
 	struct reader_entry *taken = set;
 
@@ -36,9 +53,11 @@ static struct reader_entry *find_entry(struct reader_entry *set, uint64_t key, u
 		if (idle_ms(entry, now_ms) > idle_ms(taken, now_ms))
 			taken = entry;
 	}
+	const struct reader_entry *earlier = find_earlier_connection(set, key, offset);
+
+	STORE(taken->rewinds, earlier ? (uint16_t)(LOAD(earlier->rewinds) + 1) : 0);
+	STORE(taken->rewound_to, offset);
 	STORE(taken->position, 0);
-	STORE(taken->rewound_to, -1);
-	STORE(taken->rewinds, 0);
 	STORE(taken->port, port);
 	STORE(taken->key, key);
 	return taken;
@@ -47,7 +66,7 @@ static struct reader_entry *find_entry(struct reader_entry *set, uint64_t key, u
 void readers_note(struct reader_entry *set, const struct reader_fetch *fetch, uint64_t now_ms)
 {
 	uint64_t key = (uint64_t)partition_key(fetch->topic, fetch->partition) << 32 | (uint32_t)fetch->client;
-	struct reader_entry *entry = find_entry(set, key, fetch->port, now_ms);
+	struct reader_entry *entry = find_entry(set, key, fetch->port, fetch->offset, now_ms);
 	uint64_t position = (uint64_t)fetch->offset << 1;
 
 	/* It asks for an earlier offset, or for the same one although it has got records from there. */

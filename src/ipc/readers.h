@@ -40,7 +40,7 @@ struct reader_fetch {			/* one partition of a consumer's Fetch that had no error
 
 struct reader_seen {
 	int32_t client;
-	int32_t rewinds;		/* how often it has asked again for rewound_to. It wraps. */
+	int32_t rewinds;		/* how often its client has asked again for rewound_to. It wraps. */
 	int64_t offset, rewound_to, idle_ms;
 };
 

@@ -1,11 +1,13 @@
 /* findings.c - see findings.h. */
 #include "group/health/findings.h"
 
+#include "base/minmax.h"
 #include "group/health/positions.h"
 #include "group/health/wording.h"
 #include "group/streams/state.h"
 
 #define SENTENCE_BYTES 1024
+#define HOUR_MS INT64_C(3600000)
 #define TOPIC_FINDINGS FINDING_REBALANCING	/* the kinds before it are about partitions */
 
 typedef struct describe_group_health_response_finding reported_finding;
@@ -34,18 +36,22 @@ static bool has_finding(const struct lag_verdict *verdict, enum group_finding ki
 {
 	if (kind == FINDING_NEAR_RETENTION)
 		return verdict->risk != RISK_NONE;
-	if (kind == FINDING_STUCK)
-		return verdict->status == LAG_STUCK || verdict->loss != LOSS_NONE;
-	return verdict->status == (kind == FINDING_BLOCKED ? LAG_BLOCKED : LAG_FALLING_BEHIND);
+	return verdict->rule != RULE_NONE && lag_rule_problem(verdict->rule) == problem_of[kind];
 }
 
 static bool is_warning(const struct position *position, const struct lag_verdict *verdict)
 {
+	const struct lag_input *in = &position->input;
+
 	/* Nobody wants the records of a topic that the group has left. */
-	if (position->input.has_moved_on)
+	if (in->has_moved_on)
 		return false;
+	if (verdict->risk != RISK_DELETED || (in->limit_ms > 0 && verdict->rule != RULE_NONE))
+		return true;
+	if (in->now_ms - position->observed->progress.deleted_ms < in->window_ms)
+		return true;
 	/* An abandoned group is past saving, and would otherwise be a warning until its offsets expire. */
-	return verdict->risk != RISK_DELETED || (verdict->status != LAG_NO_CONSUMER && verdict->lag > 0);
+	return verdict->status != LAG_NO_CONSUMER && verdict->lag > 0;
 }
 
 bool position_has_warning(const struct position *position, const struct lag_verdict *verdict)
@@ -100,6 +106,9 @@ struct rebalance_churn group_churn(const struct group *g, const struct lag_watch
 
 	/* The driver of an older Spark is a member only to learn the ends of the logs, and polls once in each batch. */
 	if (g->topics.n == 0 && seen && seen->has_not_fetched && !seen->has_fetched)
+		return (struct rebalance_churn){ .rounds = 0 };
+	/* An autoscaler may kill its consumers all day. Within the group's limit, that does no harm. */
+	if (group_delay_limit_ms(g) != LAG_NO_LIMIT && !(seen && seen->has_warning))
 		return (struct rebalance_churn){ .rounds = 0 };
 	return rebalances_judge(g, watch->now_ms, watch->window_ms);
 }
@@ -158,9 +167,8 @@ static const char *tell_loss(struct text *out, enum lag_loss loss)
 		       "turn on the client's discovery of partitions.";
 	}
 	if (loss == LOSS_STOPPED) {
-		text_add(out, ", and its consumer has stopped after running without a break");
-		return "See the consumer's log, and start it again. If it was stopped for good, this warning lasts as "
-		       "long as the group's offsets.";
+		text_add(out, ", and it has no consumer");
+		return "Start the consumer, or see why its job has not run.";
 	}
 	text_add(out, ", and its consumer has hung, died or keeps failing");
 	return "See the consumer's log, and start it again. The group's rebalances say how it has left.";
@@ -179,10 +187,16 @@ static const char *tell_stuck(struct text *out, const struct tally *tally)
 	add_owner(out, &tally->worst);
 	if (tally->verdict.loss != LOSS_NONE)
 		return tell_loss(out, tally->verdict.loss);
+	if (tally->verdict.rule == RULE_SILENT) {
+		text_add(out, ", and has sent no heartbeat for ");
+		wording_duration(out, tally->worst.input.silent_ms);
+		return "It has died or lost its network, and keeps its partitions until its session ends. "
+		       "Start it again.";
+	}
 	if (tally->points_to_record)
 		return "See the consumer's log. If it cannot process that record, correct the consumer, or stop the "
 		       "group's consumers and skip the record.";
-	if (tally->verdict.reading == READING_AGAIN)
+	if (tally->verdict.rule == RULE_GOING_BACK)
 		return "The consumer fetches the same records again and again. See its log for what it fails on.";
 	if (tally->verdict.reading == READING_STOPPED)
 		return "The consumer has stopped fetching the partition. See its log, and restart it if it hangs.";
@@ -238,11 +252,14 @@ static const char *tell_falling_behind(struct text *out, const struct tally *tal
 
 	text_add(out, " is ");
 	wording_duration(out, verdict->lag_ms);
-	text_add(out, " behind and losing ground: it gets ");
-	add_rate(out, trend->produced, trend->span_ms, unit->ms);
-	text_add(out, unit->text);
-	add_rate(out, trend->consumed, trend->span_ms, unit->ms);
-	text_add(out, " are consumed");
+	text_add(out, " behind");
+	if (verdict->rule == RULE_FALLING_BEHIND) {
+		text_add(out, " and losing ground: it gets ");
+		add_rate(out, trend->produced, trend->span_ms, unit->ms);
+		text_add(out, unit->text);
+		add_rate(out, trend->consumed, trend->span_ms, unit->ms);
+		text_add(out, " are consumed");
+	}
 	add_owner(out, &tally->worst);
 	return "Make the consumer faster, or add consumers. A group can use as many as its topics have partitions.";
 }
@@ -317,7 +334,7 @@ static reported_finding new_finding(struct reporter *r, enum group_finding kind,
 {
 	return (reported_finding){ .code = str_of(problem_types[problem_of[kind]].code), .is_warning = true,
 				   .message = keep_text(r, message), .advice = str_of(advice), .partition = -1,
-				   .record_offset = -1 };
+				   .record_offset = -1, .limit_ms = -1 };
 }
 
 static void add_transactional_id(struct reporter *r, const struct log_transaction *transaction,
@@ -335,7 +352,7 @@ static void add_transactional_id(struct reporter *r, const struct log_transactio
 /* Whether the record that the group needs next is known, and a consumer waits at it. */
 static bool knows_record(const struct tally *tally)
 {
-	if (tally->verdict.status != LAG_STUCK || tally->worst.input.is_shared)
+	if (tally->verdict.status != LAG_STUCK || tally->verdict.rule == RULE_SILENT || tally->worst.input.is_shared)
 		return false;
 	return !tally->worst.input.is_uncommitted || tally->verdict.reading == READING_AGAIN;
 }
@@ -348,10 +365,25 @@ static bool points_to_record(const struct tally *tally, bool commits_other_parti
 {
 	if (tally->partitions != 1 || !knows_record(tally) || !tally->worst.observed->progress.has_record)
 		return false;
+	/* The reader of a group without members may be somebody else's. */
+	if (!tally->worst.owner)
+		return false;
 	if (tally->verdict.reading == READING_AGAIN)
-		return true;
-	return tally->verdict.reading == READING_ON && tally->worst.input.is_only_reader &&
-	       tally->worst.input.habits->is_known && commits_other_partitions;
+		return tally->worst.observed->progress.rewound_to <= tally->verdict.next;
+	if (tally->worst.observed->progress.passed_over_ms < tally->worst.input.window_ms)
+		return false;
+	return tally->verdict.reading == READING_ON && tally->worst.input.is_only_reader && commits_other_partitions;
+}
+
+/* Enough for an hourly, a daily or a weekly job, so that its owner need not raise the limit again and again. */
+static int64_t suggest_limit_ms(int64_t waited_ms)
+{
+	static const int64_t hours[] = { 2, 26, 8 * INT64_C(24) };
+
+	for (size_t i = 0; i < sizeof hours / sizeof *hours; i++)
+		if (waited_ms < hours[i] * HOUR_MS / 4 * 3)
+			return hours[i] * HOUR_MS;
+	return min(waited_ms, INT64_MAX / 2) / HOUR_MS * 2 * HOUR_MS;
 }
 
 static reported_finding report_finding(struct reporter *r, enum group_finding kind, struct str topic,
@@ -371,7 +403,12 @@ static reported_finding report_finding(struct reporter *r, enum group_finding ki
 	text_add(&out, " of ");
 	text_str(&out, topic);
 	const char *advice = tell[kind](&out, tally);
+	int64_t limit_ms = tally->worst.input.limit_ms;
 
+	if (kind != FINDING_NEAR_RETENTION && limit_ms > 0) {
+		text_add(&out, ". The group's limit is ");
+		wording_duration(&out, limit_ms);
+	}
 	if (tally->partitions > 1) {
 		text_add(&out, ". The same finding applies to ");
 		wording_count(&out, tally->partitions - 1, "more partition");
@@ -384,6 +421,10 @@ static reported_finding report_finding(struct reporter *r, enum group_finding ki
 	if (kind == FINDING_STUCK && knows_record(tally))
 		finding.record_offset = tally->verdict.next;
 	finding.may_skip = tally->points_to_record;
+	if (kind != FINDING_NEAR_RETENTION && finding.is_warning)
+		finding.limit_ms = suggest_limit_ms(max(tally->verdict.lag_ms, tally->verdict.still_ms));
+	/* The topic's limit also ends the warning about the transaction itself, and those of its other readers. */
+	finding.is_topic_limit = kind == FINDING_BLOCKED && limit_ms == LAG_NO_LIMIT;
 	if (kind == FINDING_BLOCKED)
 		add_transactional_id(r, &tally->worst.ends->transaction, &finding);
 	return finding;
@@ -400,10 +441,18 @@ static reported_partition report_partition(const struct position *position, cons
 	};
 }
 
+static bool has_moved_recently(const struct positions *all)
+{
+	if (!all->observed || all->observed->moved_ms == 0)
+		return false;
+	return all->watch->now_ms - all->observed->moved_ms <= lag_recent_ms(all->watch->window_ms);
+}
+
 static reported_topic report_topic(struct reporter *r, struct positions *all)
 {
 	struct tally tallies[TOPIC_FINDINGS] = { 0 };
 	reported_topic topic = { .name = all->topic.name };
+	bool others_keep_up = true;	/* those of a sink wait too, each until its file is full */
 	struct position position;
 
 	if (r->with_details)
@@ -411,11 +460,12 @@ static reported_topic report_topic(struct reporter *r, struct positions *all)
 	while (positions_next(all, &position)) {
 		struct lag_verdict verdict = judge_position(&position, tallies);
 
+		others_keep_up &= verdict.status == LAG_STUCK || verdict.lag_ms <= lag_recent_ms(all->watch->window_ms);
 		if (topic.partitions && topic.partitions_n < all->topic.partitions)
 			topic.partitions[topic.partitions_n++] = report_partition(&position, &verdict);
 	}
 	tallies[FINDING_STUCK].points_to_record =
-		points_to_record(&tallies[FINDING_STUCK], all->observed && all->observed->has_moved);
+		points_to_record(&tallies[FINDING_STUCK], has_moved_recently(all) && others_keep_up);
 	for (enum group_finding kind = 0; kind < TOPIC_FINDINGS; kind++) {
 		if (tallies[kind].partitions == 0)
 			continue;
@@ -446,8 +496,10 @@ static void report_churn(struct reporter *r, const struct rebalance_churn *churn
 	struct text out = text_open(sentence, sizeof sentence);
 
 	tell_churn(&out, churn);
-	report->findings[report->findings_n++] =
-		new_finding(r, FINDING_REBALANCING, &out, rebalance_advice(churn->culprit.cause));
+	reported_finding *finding = &report->findings[report->findings_n++];
+
+	*finding = new_finding(r, FINDING_REBALANCING, &out, rebalance_advice(churn->culprit.cause));
+	finding->limit_ms = suggest_limit_ms(0);
 }
 
 static void report_obstacle(struct reporter *r, const struct topology *t, struct str obstacle,

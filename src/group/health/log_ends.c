@@ -78,32 +78,12 @@ void log_ends_update(struct log_ends *ends, const struct log_sample *sample, int
 		forget_transaction(ends, now_ms);
 	if (sample->start >= 0)
 		ends->start = sample->start < sample->end ? sample->start : sample->end;
+	ends->earlier_end = ends->previous_end;
 	ends->previous_end = ends->end;
 	ends->end = sample->end;
 	ends->stable = stable;
 	ends->bytes = sample->bytes;
 	add_arrival(ends, sample->end, now_ms);
-}
-
-static double interpolate_end(const struct log_ends *ends, int64_t ms)
-{
-	const struct log_arrival *v = ends->arrivals;
-	int32_t i = 0;
-
-	while (i + 1 < ends->arrivals_n && v[i + 1].ms <= ms)
-		i++;
-	if (i + 1 == ends->arrivals_n)
-		return (double)v[i].end;
-	double share = (double)(ms - v[i].ms) / (double)(v[i + 1].ms - v[i].ms);
-
-	return (double)v[i].end + share * (double)(v[i + 1].end - v[i].end);
-}
-
-double log_ends_rate(const struct log_ends *ends, int64_t from_ms, int64_t to_ms)
-{
-	if (ends->arrivals_n == 0 || from_ms < ends->arrivals[0].ms)
-		return -1;
-	return (interpolate_end(ends, to_ms) - interpolate_end(ends, from_ms)) / (double)(to_ms - from_ms);
 }
 
 int64_t log_ends_age_ms(const struct log_ends *ends, int64_t offset, int64_t now_ms, bool *ret_is_bound)

@@ -46,8 +46,10 @@ struct log_ends {
 	bool is_known;			/* the leader responded in the last round */
 	int64_t start, stable, end;
 	int64_t previous_end;		/* a round earlier; -1: not known */
+	int64_t earlier_end;		/* two rounds earlier; the same */
 	int64_t bytes;			/* -1: not known */
 	int64_t retention_ms, retention_bytes;	/* -1: no limit */
+	int64_t transaction_limit_ms;	/* transaction.warning.ms; 0: it is not set */
 	struct log_transaction transaction;	/* while stable < end */
 	bool has_readers;		/* the leader has told them in the last round */
 	int32_t readers_n;
@@ -62,8 +64,6 @@ void log_ends_release(struct log_ends *ends);
 void log_ends_update(struct log_ends *ends, const struct log_sample *sample, int64_t now_ms);
 /* Returns room for n readers, which replace the earlier ones. n is -1 if they are not known. */
 struct log_reader *log_ends_replace_readers(struct log_ends *ends, int32_t n);
-/* About how many offsets arrived in a millisecond between the two times; -1: the rounds do not reach so far. */
-double log_ends_rate(const struct log_ends *ends, int64_t from_ms, int64_t to_ms);
 /* About how long ago the record at this offset arrived. *ret_is_bound: before the first round, so at least so long. */
 int64_t log_ends_age_ms(const struct log_ends *ends, int64_t offset, int64_t now_ms, bool *ret_is_bound);
 

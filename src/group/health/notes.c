@@ -10,7 +10,7 @@
 
 #define ARENA_CHUNK 4096
 #define ARENA_MAX (32 * NOTES_BYTES_MAX)
-#define TOPIC_BYTES 58			/* in the record, without its group's id */
+#define TOPIC_BYTES 26			/* in the record, without its group's id */
 #define PARTITION_BYTES 56
 #define TOPICS_MAX (NOTES_BYTES_MAX / TOPIC_BYTES)
 #define PERIOD_MAX_MS (INT64_C(1) << 42)	/* sums of such periods do not overflow */
@@ -38,9 +38,7 @@ static int64_t fingerprint_of(const struct group_notes_topic *topic)
 	uint32_t crc = crc32c(crc32c(0, topic->group_id.p, (size_t)topic->group_id.len), &topic->topic_id,
 			      sizeof topic->topic_id);
 
-	for (int32_t i = 0; i < topic->usual_ms_n; i++)
-		crc = add_to_crc(crc, topic->usual_ms[i]);
-	crc = add_to_crc(crc, topic->service << 1 | topic->has_failed);
+	crc = add_to_crc(crc, topic->has_failed);
 	int64_t sum = (int64_t)crc + 1;
 
 	for (int32_t i = 0; i < topic->partitions_n; i++) {
@@ -68,17 +66,6 @@ static int32_t count_warnings(const struct observed_topic *topic)
 	return min(n, NOTED_PARTITIONS_MAX);
 }
 
-static bool is_worth_a_note(const struct observed_topic *topic)
-{
-	/* A consumer that ends shortly before or after its coordinator moves would otherwise never be missed. */
-	if (topic->service != SERVICE_NONE || topic->has_failed)
-		return true;
-	for (enum habit habit = 0; habit < HABITS; habit++)
-		if (topic->habits.periods[habit].usual_ms > 0)
-			return true;
-	return false;
-}
-
 static struct group_notes_partition note_partition(const struct shard *s, const struct observed_partition *partition)
 {
 	const struct lag_summary *summary = &partition->summary;
@@ -99,19 +86,15 @@ static struct group_notes_partition note_partition(const struct shard *s, const 
 static void note_topic(struct draft *d, struct str group, const struct observed_topic *topic, int32_t warnings)
 {
 	int32_t bytes = TOPIC_BYTES + group.len + warnings * PARTITION_BYTES;
-	struct group_notes_topic note = { .group_id = group, .topic_id = topic->id, .service = (int8_t)topic->service,
-					  .has_failed = topic->has_failed };
+	struct group_notes_topic note = { .group_id = group, .topic_id = topic->id, .has_failed = topic->has_failed };
 
 	if (d->bytes + bytes > NOTES_BYTES_MAX)
 		return;
 	if (!d->notes.topics)
 		d->notes.topics = arena_array(&d->arena, TOPICS_MAX, sizeof *d->notes.topics);
-	note.usual_ms = arena_array(&d->arena, HABITS, sizeof *note.usual_ms);
 	note.partitions = arena_array(&d->arena, (size_t)warnings + 1, sizeof *note.partitions);
-	if (!d->notes.topics || !note.usual_ms || !note.partitions)
+	if (!d->notes.topics || !note.partitions)
 		return;
-	for (enum habit habit = 0; habit < HABITS; habit++)
-		note.usual_ms[note.usual_ms_n++] = topic->habits.periods[habit].usual_ms;
 	for (struct smap_node *node = NULL; note.partitions_n < warnings;) {
 		node = smap_each(&topic->partitions, node);
 		const struct observed_partition *partition = SMAP_OF(node, struct observed_partition, by_index);
@@ -135,7 +118,7 @@ static void note_groups(struct draft *d, bool with_warnings)
 			const struct observed_topic *topic = SMAP_OF(at, struct observed_topic, by_id);
 			int32_t warnings = count_warnings(topic);
 
-			if (with_warnings ? warnings > 0 : warnings == 0 && is_worth_a_note(topic))
+			if (with_warnings ? warnings > 0 : warnings == 0 && topic->has_failed)
 				note_topic(d, g->id, topic, warnings);
 		}
 	}
@@ -250,15 +233,6 @@ static void inherit_topic(struct shard *s, const struct group_notes_topic *note)
 
 	if (!topic)
 		return;
-	for (int32_t habit = 0; habit < min(note->usual_ms_n, HABITS); habit++) {
-		struct usual_period *period = &topic->habits.periods[habit];
-
-		period->usual_ms = period->longest_ms = clamp(note->usual_ms[habit], 0, PERIOD_MAX_MS);
-	}
-	if (note->service == SERVICE_WITH_MEMBERS || note->service == SERVICE_WITHOUT_MEMBERS) {
-		topic->service = (enum habit_service)note->service;
-		habits_inherit_service(&topic->habits, topic->service, s->mono);
-	}
 	topic->has_failed = note->has_failed;
 	for (int32_t i = 0; i < note->partitions_n; i++)
 		inherit_partition(g, topic, &note->partitions[i]);

@@ -1,6 +1,6 @@
 /*
- * notes.h - what a coordinator leaves to its successor: the partitions with a warning, the groups' long habits, and
- * which of them are services or have lost their consumer.
+ * notes.h - what a coordinator leaves to its successor: the partitions with a warning, and the groups that have lost
+ * their consumer.
  *
  * A shard has one record of them, which is replaced when they change. Deleting a group need not touch it, because
  * notes about unknown groups are ignored. So is a record that cannot be read: the findings are then made anew.

@@ -33,8 +33,6 @@ struct observed_topic *observed_topic_add(struct group *g, const struct uuid *id
 
 	topic->id = *id;
 	topic->first_partitions = partitions;
-	for (enum habit habit = 0; habit < HABITS; habit++)
-		topic->habits.periods[habit].renewed_ms = g->s->mono;
 	smap_init(&topic->partitions, g->topics.seed);
 	smap_add(&g->observations->topics, &topic->by_id, KEY_OF(topic->id));
 	port->observed_topics_n++;

@@ -1,6 +1,6 @@
 /*
- * observations.h - what the rounds remember of one group: its habits in each topic, and its progress in each partition
- * in which it is behind or has no offset. Topics are known by their ids, so a new one of the same name starts anew.
+ * observations.h - what the rounds remember of one group: its topics, and its progress in each partition in which it is
+ * behind or has no offset. Topics are known by their ids, so a new one of the same name starts anew.
  */
 #ifndef GROUP_HEALTH_OBSERVATIONS_H
 #define GROUP_HEALTH_OBSERVATIONS_H
@@ -8,8 +8,8 @@
 #include "group/health/progress.h"
 
 /* Of all groups of a port. Those without a consumer get only half of each. */
-#define OBSERVED_TOPICS_MAX 131072	/* 34 MiB */
-#define LAG_PROGRESS_MAX 131072		/* 48 MiB */
+#define OBSERVED_TOPICS_MAX 131072	/* 16 MiB */
+#define LAG_PROGRESS_MAX 131072		/* 56 MiB */
 
 struct group;
 
@@ -26,23 +26,22 @@ struct observed_topic {
 	struct smap_node by_id;
 	struct uuid id;
 	bool is_seen;
-	struct habits habits;
 	struct smap partitions;
 	int32_t first_partitions;	/* how many it had when it was first observed */
-	int32_t moves;			/* rounds in which an offset had moved */
-	uint64_t offsets_sum;		/* shows that */
+	uint64_t offsets_sum;		/* shows whether an offset has moved */
+	int64_t moved_ms;		/* the last round in which one had; 0: none */
 	bool has_offsets_sum;		/* not before the first pass, as when it is from the notes */
 	/* Of the last pass: */
-	enum habit_service service;
 	bool has_failed;		/* the group's last member has. This outlasts the history of rebalances. */
-	bool has_moved;
-	bool has_backlog;		/* the group is working one off, which may keep it from other partitions */
+	bool is_still;			/* it had the same offsets as the pass before */
+	bool is_sharing_work;		/* as in struct lag_input */
 	bool has_uncommitted;		/* one of `partitions` has no offset */
 };
 
 struct observations {
 	struct smap topics;
 	bool has_fetched, has_not_fetched;	/* some member, as seen by the leader of its partition */
+	bool has_warning;		/* in some partition, in the last pass */
 };
 
 /* These two return NULL if there is none. The topic may be NULL. */

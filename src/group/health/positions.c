@@ -38,6 +38,14 @@ static void add_owned_tasks(struct positions *all, const struct task_set *set, i
 	}
 }
 
+/* A member sends no heartbeats while it waits for a response in a rebalance. */
+static int64_t classic_heard_ms(const struct positions *all, const struct gmember *m)
+{
+	if (m->join || m->sync || m->is_new)
+		return all->watch->now_ms;
+	return m->session.when - m->session_ms;
+}
+
 static void read_assignments(struct positions *all)
 {
 	const struct group *g = all->g;
@@ -45,20 +53,18 @@ static void read_assignments(struct positions *all)
 
 	all->owners = mem_alloc((group_member_count(g) + (size_t)1) * sizeof *all->owners);
 	for (const struct consumer_member *m = NULL; g->consumer && (m = consumer_member_next(g, m)) != NULL; n++) {
-		all->owners[n] = (struct position_owner){ m->metadata.client_id, m->metadata.client_host,
-							  m->metadata.rebalance_timeout_ms };
+		all->owners[n] = (struct position_owner){ m->metadata.client_id, m->metadata.client_host, m->heard_ms };
 		add_owned(all, &m->current.assigned, n);
 		add_owned(all, &m->current.revoking, n);
 	}
 	for (const struct streams_member *m = NULL; g->streams && (m = streams_member_next(g, m)) != NULL; n++) {
-		all->owners[n] = (struct position_owner){ m->metadata.client_id, m->metadata.client_host,
-							  m->metadata.rebalance_timeout_ms };
+		all->owners[n] = (struct position_owner){ m->metadata.client_id, m->metadata.client_host, m->heard_ms };
 		add_owned_tasks(all, &m->current.assigned, n);
 		add_owned_tasks(all, &m->current.revoking, n);
 	}
 	/* During a rebalance the last assignment counts, so that a group which never ends one is found stuck. */
 	for (const struct gmember *m = g->first; m && !g->consumer; m = m->next, n++) {
-		all->owners[n] = (struct position_owner){ m->client_id, m->client_host, m->rebalance_ms };
+		all->owners[n] = (struct position_owner){ m->client_id, m->client_host, classic_heard_ms(all, m) };
 		consumer_add_classic_assignment(m, n, &all->owned);
 	}
 	partition_set_sort(&all->owned);
@@ -102,12 +108,27 @@ static void list_topics(struct positions *all)
 	partition_set_sort(&all->topics);
 }
 
+int64_t group_delay_limit_ms(const struct group *g)
+{
+	struct group_port *port = g->s->port;
+
+	return port->delay_limit_ms ? port->delay_limit_ms(port, g->id) : LAG_NO_LIMIT;
+}
+
 void positions_open(struct positions *all, struct group *g, const struct lag_watch *watch)
 {
 	*all = (struct positions){ .g = g, .watch = watch, .committed_ms = NEVER_MS };
+	all->limit_ms = group_delay_limit_ms(g);
 	read_assignments(all);
 	list_topics(all);
 	group_mark_subscribed(g, &g->topics);
+}
+
+bool positions_are_deserted(const struct positions *all)
+{
+	const struct rebalance *latest = all->g->history.latest;
+
+	return group_is_empty(all->g) && (!latest || all->committed_ms <= latest->wall_ms);
 }
 
 void positions_close(struct positions *all)
@@ -166,6 +187,7 @@ bool positions_next_topic(struct positions *all)
 		all->is_subscribed = !group_is_empty(all->g) && is_subscribed(all);
 		all->is_read = all->is_subscribed || is_from_outside(all, committed_ms);
 		all->has_moved_on = has_moved_on(all, committed_ms);
+		all->commits_in_topic = committed_ms > all->watch->wall_ms - lag_recent_ms(all->watch->window_ms);
 		all->at = (struct omap_at){ 0 };
 		all->next_partition = 0;
 		advance_offset(all);
@@ -201,13 +223,37 @@ static int64_t find_share_offset(const struct positions *all, int32_t partition)
 	return state.start_offset + clamp(state.delivery_complete_count, 0, SHARE_WINDOW_MAX);
 }
 
-/* Of the connections with the owner's client id and address, the latest one, unless one goes back to the commit. */
+static const struct log_reader *choose_later(const struct log_reader *chosen, const struct log_reader *reader)
+{
+	return chosen && chosen->idle_ms <= reader->idle_ms ? chosen : reader;
+}
+
+static bool returns_to_commit(const struct lag_input *in, const struct log_reader *reader)
+{
+	if (reader->idle_ms > lag_recent_ms(in->window_ms))
+		return false;
+	return reader->rewinds > 1 && reader->rewound_to == in->offset;
+}
+
+/* Whether the connection may have fetched the records that wait for the present owner. */
+static bool may_hold_records(const struct position *position, const struct log_reader *reader)
+{
+	const struct lag_input *in = &position->input;
+
+	if (in->is_uncommitted || reader->offset < in->offset)
+		return false;
+	return in->now_ms - reader->idle_ms > in->rebalanced_ms;
+}
+
+/*
+ * Several connections may have the owner's client id and address. The one that is furthest back counts, or an
+ * application with the same default id would hide that this one has stopped.
+ */
 static void find_reader(struct position *position)
 {
 	struct lag_input *in = &position->input;
 	struct str address = position->owner->client_host;
-	int64_t recent_ms = 2 * in->window_ms / LAG_ROUNDS_IN_WINDOW;
-	const struct log_reader *repeating = NULL;
+	const struct log_reader *repeating = NULL, *slowest = NULL;
 	int32_t recent = 0;
 
 	(void)str_skip_prefix(&address, "/");
@@ -218,15 +264,28 @@ static void find_reader(struct position *position)
 
 		if (reader->client != client)
 			continue;
-		recent += reader->idle_ms <= recent_ms;
-		if (reader->idle_ms <= recent_ms && reader->rewinds > 1 && reader->rewound_to == in->offset)
-			repeating = reader;
-		if (!in->reader || reader->idle_ms < in->reader->idle_ms)
-			in->reader = reader;
+		recent += reader->idle_ms <= lag_recent_ms(in->window_ms);
+		in->reader = choose_later(in->reader, reader);
+		if (returns_to_commit(in, reader))
+			repeating = choose_later(repeating, reader);
+		if (may_hold_records(position, reader) && (!slowest || reader->offset < slowest->offset))
+			slowest = reader;
 	}
+	if (slowest)
+		in->reader = slowest;
 	if (repeating)
 		in->reader = repeating;
 	in->is_only_reader = recent == 1;
+}
+
+/* A consumer that is no member is known only by the offset to which it goes back. Anybody may go back to the start. */
+static void find_outside_reader(struct position *position)
+{
+	struct lag_input *in = &position->input;
+
+	for (int32_t i = 0; in->offset > position->ends->start && i < position->ends->readers_n; i++)
+		if (returns_to_commit(in, &position->ends->readers[i]))
+			in->reader = choose_later(in->reader, &position->ends->readers[i]);
 }
 
 static bool is_added(const struct positions *all, int32_t partition)
@@ -248,9 +307,13 @@ static void find_consumer(struct positions *all, struct position *position)
 		in->is_unassigned = all->is_subscribed ||
 				    (all->is_read && in->is_uncommitted && is_added(all, position->key.partition));
 	if (position->owner)
-		in->poll_interval_ms = position->owner->poll_interval_ms;
-	if (position->owner && position->ends && position->ends->readers_n > 0)
+		in->silent_ms = in->now_ms - position->owner->heard_ms;
+	if (!position->ends)
+		return;
+	if (position->owner)
 		find_reader(position);
+	else if (!in->is_shared && !all->g->consumer && !all->g->streams && all->g->protocol_type.len <= 0)
+		find_outside_reader(position);
 }
 
 static void find_departures(const struct positions *all, struct position *position)
@@ -258,22 +321,17 @@ static void find_departures(const struct positions *all, struct position *positi
 	const struct group *g = all->g;
 	struct lag_input *in = &position->input;
 
-	in->is_deserted = group_is_empty(g) && all->committed_ms <= all->watch->wall_ms - in->window_ms / 2;
 	if (!position->observed)
 		return;
-	in->has_dropped_out = rebalances_have_failure(g, position->observed->progress.moved_ms);
+	in->fruitless_runs = rebalances_count_runs(g, position->observed->progress.waits_since_ms);
+	in->is_deserted = positions_are_deserted(all);
 	if (!in->is_deserted)
 		return;
-	/* As in rebalances_end_in_failure(), a short job may end without leaving. So may one member of several. */
-	if (g->share)
-		in->has_failed = g->share->has_expired && !g->share->has_left &&
-				 in->habits->kept_up_ms - in->habits->steady_since_ms >= in->window_ms;
-	else if (g->history.latest)
-		in->has_failed = rebalances_end_in_failure(g, in->window_ms);
-	else
-		in->has_failed = all->observed && all->observed->has_failed;
-	in->endings = rebalances_count_endings(g, position->observed->progress.moved_ms);
-	in->failed_runs = rebalances_count_failed_runs(g, position->observed->progress.moved_ms);
+	in->ending = rebalances_find_ending(g);
+	if (!g->history.latest) {
+		in->ending.has_failed = all->observed->has_failed;
+		in->ending.heard_ms = position->observed->progress.held_ms;
+	}
 }
 
 /* Where a group is that has no commit in the partition. */
@@ -285,7 +343,7 @@ static int64_t assume_offset(const struct positions *all, const struct position 
 	if (progress && progress->inherited_until_ms == INT64_MAX)
 		return progress->offset;
 	if (position->is_blind)
-		return progress && progress->is_stuck ? progress->offset : end;
+		return progress && position->observed->has_warning ? progress->offset : end;
 	/* Older records are not for a consumer that begins at the end, so only its fetches can show that they are. */
 	if (!progress)
 		return is_added(all, position->key.partition) ? 0 : end;
@@ -309,6 +367,13 @@ static bool is_judged(const struct positions *all, const struct goffset *o)
 	return uuid_is_zero(&o->topic_id) || uuid_eq(&o->topic_id, &all->topic.id);
 }
 
+static int64_t find_rebalanced_ms(const struct positions *all)
+{
+	const struct rebalance *latest = all->g->history.latest;
+
+	return latest ? latest->mono_ms + max(latest->duration_ms, 0) : INT64_MIN;
+}
+
 /* offset is -1 if there is no commit. */
 static void describe(struct positions *all, int32_t partition, int64_t offset, int64_t committed_ms,
 		     struct position *ret)
@@ -320,14 +385,15 @@ static void describe(struct positions *all, int32_t partition, int64_t offset, i
 	ret->observed = observed_partition_find(all->observed, partition);
 	ret->input = (struct lag_input){
 		.ends = ret->ends,
-		.habits = all->observed ? &all->observed->habits : &all->no_habits,
 		.offset = offset,
 		.committed_ms = committed_ms,
 		.is_uncommitted = offset < 0,
 		.is_shared = g->share != NULL,
-		.restores_state = g->streams || str_is(g->protocol, "stream"),
-		.rebalanced_ms = g->history.latest ? g->history.latest->mono_ms : INT64_MIN,
-		.has_backlog = all->observed && all->observed->has_backlog,
+		.had_commit = all->observed && all->observed->is_still,
+		.rebalanced_ms = find_rebalanced_ms(all),
+		.commits_in_topic = all->commits_in_topic,
+		.is_sharing_work = all->observed && all->observed->is_sharing_work,
+		.limit_ms = all->limit_ms,
 		.has_moved_on = all->has_moved_on,
 		.now_ms = all->watch->now_ms,
 		.window_ms = all->watch->window_ms,
@@ -344,7 +410,7 @@ static bool is_renewed(const struct positions *all, const struct log_ends *ends)
 {
 	for (int32_t i = 0; ends && i < ends->readers_n; i++)
 		if (ends->readers[i].client == reader_id(all->g->id, STR_NULL) &&
-		    ends->readers[i].idle_ms <= 2 * all->watch->window_ms / LAG_ROUNDS_IN_WINDOW)
+		    ends->readers[i].idle_ms <= lag_recent_ms(all->watch->window_ms))
 			return true;
 	return false;
 }
@@ -390,7 +456,7 @@ struct lag_verdict position_judge(const struct position *position)
 {
 	const struct lag_progress *progress = position->observed ? &position->observed->progress : NULL;
 
-	if (position->is_blind && !(progress && progress->is_stuck))
+	if (position->is_blind && !(progress && position->observed->has_warning))
 		return (struct lag_verdict){ .status = LAG_UNKNOWN, .lag_ms = -1, .catch_up_ms = -1 };
 	return lag_judge(progress, &position->input);
 }

@@ -15,7 +15,7 @@
 
 struct position_owner {
 	struct str client_id, client_host;
-	int32_t poll_interval_ms;
+	int64_t heard_ms;		/* monotonic */
 };
 
 struct position {
@@ -36,20 +36,25 @@ struct positions {
 	struct partition_set topics;	/* partition 0 of each; its epoch is not used */
 	int32_t next_topic;
 	int64_t committed_ms;		/* the latest commit in any topic */
+	int64_t limit_ms;
 	/* Of the current topic: */
 	struct group_topic topic;
 	const struct gtopic *offsets;	/* may be NULL */
 	struct observed_topic *observed;	/* the same */
 	bool is_subscribed;		/* by a member */
 	bool is_read;			/* that, or somebody commits without being a member */
-	bool has_moved_on;		/* as in struct lag_input */
+	bool has_moved_on, commits_in_topic;	/* as in struct lag_input */
 	struct omap_at at;
 	const struct goffset *next_offset;
 	int32_t next_partition;
-	struct habits no_habits;
 };
 
+/* Its delay.warning.ms. */
+int64_t group_delay_limit_ms(const struct group *g);
+
 void positions_open(struct positions *all, struct group *g, const struct lag_watch *watch);
+/* As in struct lag_input. */
+bool positions_are_deserted(const struct positions *all);
 bool positions_next_topic(struct positions *all);
 /* Of the current topic, in the order of partitions. */
 bool positions_next(struct positions *all, struct position *ret);

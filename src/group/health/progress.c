@@ -7,10 +7,18 @@
 #define TREND_MARGIN 0.05		/* rates that differ by less are the same */
 #define RISK_PERCENT 80			/* of the retention */
 #define FAILED_PROBES_MAX 3
-#define SLOWDOWN_ROUNDS 6		/* with those that it takes to see a lag, less than a window */
-#define SLOWDOWN_SPAN_ROUNDS 3
-#define SURGE_SPEED 0.9			/* a consumer with so much of the earlier rate has not become slower */
-#define SURGE_ROUNDS 15			/* for which records may wait in a surge */
+#define SPANS_IN_WINDOW 2
+#define NEVER_MS (INT64_MIN / 2)	/* a period can be taken from it */
+
+int64_t lag_round_ms(int64_t window_ms)
+{
+	return min(window_ms / LAG_ROUNDS_IN_WINDOW, LAG_ROUND_MAX_MS);
+}
+
+int64_t lag_recent_ms(int64_t window_ms)
+{
+	return window_ms / 5;
+}
 
 bool lag_is_behind(const struct lag_input *in)
 {
@@ -19,37 +27,59 @@ bool lag_is_behind(const struct lag_input *in)
 
 bool lag_is_held(const struct lag_progress *p, const struct lag_input *in)
 {
-	return in->has_owner || in->committed_ms != p->committed_ms;
+	if (in->has_owner || p->reading == READING_AGAIN)
+		return true;
+	return in->has_consumer && in->now_ms - p->recommitted_ms < lag_recent_ms(in->window_ms);
 }
 
-static void forget_stall(struct lag_progress *p, int64_t now_ms)
+static void forget_trend(struct lag_progress *p)
 {
-	p->moved_ms = now_ms;
-	p->held_for_ms = p->unfetched_for_ms = p->absent_for_ms = 0;
-	p->is_stuck = false;
-	p->loss = LOSS_NONE;
+	p->has_marks = p->is_losing_ground = false;
+	p->losing_spans = 0;
+	p->peak_lag = 0;
 }
 
 static void restart_clocks(struct lag_progress *p, const struct lag_input *in)
 {
-	forget_stall(p, in->now_ms);
+	stall_forget(p, in->now_ms);
+	forget_trend(p);
 	p->behind_ms = in->now_ms;
 	p->record_age_ms = -1;
-	p->has_marks = false;
-	p->earlier_rate = log_ends_rate(in->ends, in->now_ms - 2 * in->window_ms, in->now_ms - in->window_ms / 2);
+	p->has_moved = false;
 }
 
 static struct lag_progress new_progress(int64_t offset, int64_t now_ms)
 {
 	return (struct lag_progress){ .offset = offset, .next = offset, .first_end = offset, .round_ms = now_ms,
-				      .held_ms = now_ms, .probed_ms = now_ms, .fetched = -1, .record_age_ms = -1,
-				      .earlier_rate = -1, .rewound_ms = INT64_MIN / 2 };
+				      .held_ms = now_ms, .probed_ms = now_ms, .fetched = -1, .furthest = -1,
+				      .record_age_ms = -1, .rewound_to = -1, .rewound_ms = NEVER_MS,
+				      .recommitted_ms = NEVER_MS, .deleted_ms = NEVER_MS };
 }
 
 /* A consumer that has passed the last stable offset does not use read_committed. */
 static bool awaits_transaction(const struct lag_progress *p, const struct log_ends *ends)
 {
 	return p->next == ends->stable && ends->stable < ends->end;
+}
+
+static bool has_lost_ground(const struct lag_mark *from, const struct lag_mark *to)
+{
+	if ((double)(to->offset - from->offset) >= (1 - TREND_MARGIN) * (double)(to->end - from->end))
+		return false;
+	/* A consumer that delays each record on purpose has more lag when traffic rises, but not older records. */
+	return (double)(to->age_ms - from->age_ms) > TREND_MARGIN * (double)(to->ms - from->ms);
+}
+
+static void end_span(struct lag_progress *p)
+{
+	if (has_lost_ground(&p->newer, &p->latest)) {
+		p->losing_spans = min(p->losing_spans + 1, SPANS_IN_WINDOW);
+	} else {
+		p->losing_spans = 0;
+		p->peak_lag = 0;
+	}
+	p->older = p->newer;
+	p->newer = p->latest;
 }
 
 /* Lag is compared only just after commits. Between them it grows however fast the consumer is. */
@@ -62,19 +92,36 @@ static void add_mark(struct lag_progress *p, const struct lag_input *in)
 	if (!p->has_marks)
 		p->older = p->newer = p->latest;
 	p->has_marks = true;
-	if (in->now_ms - p->newer.ms < in->window_ms / 2)
-		return;
-	p->older = p->newer;
-	p->newer = p->latest;
+	if (in->now_ms - p->newer.ms >= in->window_ms / SPANS_IN_WINDOW)
+		end_span(p);
+	int64_t lag = in->ends->end - in->offset;
+
+	if (p->losing_spans < SPANS_IN_WINDOW || !has_lost_ground(&p->older, &p->latest))
+		p->is_losing_ground = false;
+	else if (lag >= p->peak_lag)	/* a bulk load that has ended begins no warning */
+		p->is_losing_ground = true;
+	p->peak_lag = max(p->peak_lag, lag);
+}
+
+/* It takes up to two rounds to see that a group is behind. */
+static int64_t unnoticed_ms(const struct lag_input *in)
+{
+	return 2 * lag_round_ms(in->window_ms);
 }
 
 void lag_progress_init(struct lag_progress *p, const struct lag_input *in)
 {
+	bool is_bound;
+
 	*p = new_progress(in->offset, in->now_ms);
 	p->committed_ms = in->committed_ms;
+	p->has_reached_offset = in->offset > 0 && in->offset == in->ends->earlier_end && in->had_commit;
 	restart_clocks(p, in);
+	int64_t age_ms = log_ends_age_ms(in->ends, in->offset, in->now_ms, &is_bound);
+
+	p->waits_since_ms -= is_bound ? unnoticed_ms(in) : min(age_ms, unnoticed_ms(in));
 	/* An old offset makes the consumer seem faster than it is, so this mark raises no false warning. */
-	if (in->has_consumer && in->habits->is_known)
+	if (in->has_consumer)
 		add_mark(p, in);
 }
 
@@ -82,10 +129,9 @@ void lag_progress_inherit(struct lag_progress *p, const struct lag_summary *summ
 {
 	*p = new_progress(summary->offset, now_ms);
 	p->behind_ms = summary->behind_ms;
-	p->moved_ms = summary->still_ms;
+	p->moved_ms = p->waits_since_ms = summary->still_ms;
 	p->probed_ms = summary->behind_ms;
-	p->is_stuck = summary->status == LAG_STUCK;
-	p->loss = summary->loss;
+	p->is_gone = summary->loss == LOSS_FAILED;
 	p->inherited = *summary;
 	p->inherited_until_ms = INT64_MAX;	/* until the first round */
 }
@@ -97,58 +143,73 @@ struct lag_summary lag_summarize(const struct lag_progress *p, const struct lag_
 		.loss = v->loss,
 		.offset = p->offset,
 		.behind_ms = p->behind_ms,
-		.still_ms = v->status == LAG_BLOCKED ? in->ends->transaction.began_ms : p->moved_ms,
+		.still_ms = v->status == LAG_BLOCKED ? in->ends->transaction.began_ms : p->waits_since_ms,
 		.trend = v->trend,
 	};
 }
 
-static bool has_inherited(const struct lag_progress *p, const struct lag_input *in, enum lag_status status)
+bool lag_has_inherited(const struct lag_progress *p, const struct lag_input *in, enum lag_status status)
 {
 	return p->inherited.status == status && in->now_ms < p->inherited_until_ms;
 }
 
 int64_t lag_inherited_wait_ms(const struct lag_progress *p, const struct lag_input *in)
 {
-	if (!has_inherited(p, in, LAG_BLOCKED) || p->offset != p->inherited.offset || !awaits_transaction(p, in->ends))
+	if (!lag_has_inherited(p, in, LAG_BLOCKED) || p->offset != p->inherited.offset)
 		return INT64_MAX;
-	return p->inherited.still_ms;
+	return awaits_transaction(p, in->ends) ? p->inherited.still_ms : INT64_MAX;
 }
 
 static void follow_commit(struct lag_progress *p, const struct lag_input *in)
 {
 	if (in->offset < p->offset)	/* a reset: the lag that it makes is no trend */
 		restart_clocks(p, in);
-	stall_learn(p, in);
-	forget_stall(p, in->now_ms);
+	stall_forget(p, in->now_ms);
 	p->offset = p->next = in->offset;
 	p->deleted = p->failed_probes = 0;
-	p->has_record = false;
+	p->has_record = p->has_reached_offset = false;
+	p->has_moved = true;
 	add_mark(p, in);
 }
 
-static void follow_transaction(struct lag_progress *p, const struct lag_input *in)
+/* The periods that an earlier coordinator has seen need not pass again. */
+static void resume_inherited(struct lag_progress *p, const struct lag_input *in)
 {
-	int64_t blocked_for_ms = 0;
+	p->inherited_until_ms = in->now_ms + in->window_ms;
+	p->committed_ms = in->committed_ms;
+	if (p->inherited.status == LAG_STUCK)
+		p->idle_for_ms = p->passed_over_ms = in->window_ms;
+	if (p->inherited.loss == LOSS_FAILED)	/* its next run may hang too */
+		p->idle_for_ms = in->window_ms;
+	if (p->inherited.loss == LOSS_UNASSIGNED)
+		p->unassigned_for_ms = in->window_ms;
+	if (p->inherited.status == LAG_FALLING_BEHIND)
+		p->losing_spans = SPANS_IN_WINDOW;
+}
 
-	if (in->has_consumer && awaits_transaction(p, in->ends))
-		blocked_for_ms = in->now_ms - in->ends->transaction.began_ms;
-	if (blocked_for_ms < p->blocked_for_ms)
-		habits_learn(in->habits, HABIT_BLOCKED, p->blocked_for_ms, in->now_ms, in->window_ms);
-	p->blocked_for_ms = blocked_for_ms;
+static void follow_log_start(struct lag_progress *p, const struct lag_input *in)
+{
+	if (p->next >= in->ends->start)
+		return;
+	/* The first rounds find what was deleted at any time before them. */
+	if (p->deleted == 0 && in->now_ms - p->behind_ms > unnoticed_ms(in))
+		p->deleted_ms = in->now_ms;
+	p->deleted += in->ends->start - p->next;
+	p->next = in->ends->start;
 }
 
 void lag_progress_update(struct lag_progress *p, const struct lag_input *in)
 {
 	const struct log_ends *ends = in->ends;
 
-	if (p->inherited_until_ms == INT64_MAX) {
-		p->inherited_until_ms = in->now_ms + in->window_ms;
-		p->committed_ms = in->committed_ms;
-	}
+	if (p->inherited_until_ms == INT64_MAX)
+		resume_inherited(p, in);
+	if (in->offset == p->offset && in->committed_ms != p->committed_ms)
+		p->recommitted_ms = in->now_ms;
 	stall_follow_reader(p, in);
 	/* The night in which a consumer was stopped says nothing about its speed. */
 	if (!in->has_consumer && in->now_ms - p->held_ms >= in->window_ms / 2)
-		p->has_marks = false;
+		forget_trend(p);
 	if (in->offset != p->offset)
 		follow_commit(p, in);
 	else
@@ -158,31 +219,29 @@ void lag_progress_update(struct lag_progress *p, const struct lag_input *in)
 		p->held_ms = in->now_ms;
 	p->committed_ms = in->committed_ms;
 	p->round_ms = in->now_ms;
-	if (p->next < ends->start) {
-		p->deleted += ends->start - p->next;
-		p->next = ends->start;
-	}
-	follow_transaction(p, in);
+	follow_log_start(p, in);
 	if (p->next >= ends->previous_end || awaits_transaction(p, ends)) {
 		p->has_record = false;
 		restart_clocks(p, in);
 	} else if (stall_is_last_record(p, in)) {
 		restart_clocks(p, in);
 	}
-	stall_decide(p, in);
 }
 
-void lag_progress_end(const struct lag_progress *p, const struct lag_input *in)
+bool lag_is_probe_urgent(const struct lag_progress *p, const struct lag_input *in)
 {
-	stall_learn(p, in);
-	habits_learn(in->habits, HABIT_BLOCKED, p->blocked_for_ms, in->now_ms, in->window_ms);
+	if (p->waits_since_ms == in->now_ms)
+		return false;
+	if (in->limit_ms > 0 && in->now_ms - p->behind_ms + unnoticed_ms(in) >= in->limit_ms / 2)
+		return true;
+	return stall_is_suspected(p, in);
 }
 
 bool lag_wants_probe(const struct lag_progress *p, const struct lag_input *in)
 {
 	if (p->has_record)
 		return false;
-	if (in->now_ms - p->moved_ms >= in->window_ms / 4)
+	if (lag_is_probe_urgent(p, in) || in->now_ms - p->moved_ms >= in->window_ms / 4)
 		return true;
 	return in->now_ms - p->behind_ms >= in->window_ms && in->now_ms - p->probed_ms >= in->window_ms / 2;
 }
@@ -210,50 +269,6 @@ static int64_t record_age_ms(const struct lag_progress *p, const struct lag_inpu
 	return p->record_age_ms;
 }
 
-/* The lag has come with more traffic, and not with a slower consumer. */
-static bool is_surge(const struct lag_progress *p, const struct lag_trend *trend)
-{
-	if (p->earlier_rate < 0)
-		return false;
-	return (double)trend->consumed >= SURGE_SPEED * p->earlier_rate * (double)trend->span_ms;
-}
-
-/* The trend is some minutes old. */
-static bool has_surge_ended(const struct lag_progress *p, const struct lag_input *in, const struct lag_trend *trend)
-{
-	double rate = log_ends_rate(in->ends, p->round_ms - 2 * in->window_ms / LAG_ROUNDS_IN_WINDOW, p->round_ms);
-
-	return rate * (double)trend->span_ms < (double)trend->consumed;
-}
-
-static bool has_lasted(const struct lag_progress *p, const struct lag_input *in, const struct lag_verdict *v)
-{
-	int64_t round_ms = in->window_ms / LAG_ROUNDS_IN_WINDOW, behind_for_ms = p->round_ms - p->behind_ms;
-
-	if (behind_for_ms < stall_grace_ms(p, in))
-		return false;
-	/* Most surges are bulk loads, which end and are worked off. */
-	if (is_surge(p, &v->trend) && (v->lag_ms < SURGE_ROUNDS * round_ms || has_surge_ended(p, in, &v->trend)))
-		return false;
-	/* A group that has kept up at this rate needs less proof than one that has just started. */
-	if (in->habits->is_known && p->earlier_rate >= 0)
-		return behind_for_ms >= SLOWDOWN_ROUNDS * round_ms &&
-		       v->trend.span_ms >= SLOWDOWN_SPAN_ROUNDS * round_ms;
-	return behind_for_ms >= in->window_ms && v->trend.span_ms >= in->window_ms / 2;
-}
-
-static bool is_losing_ground(const struct lag_progress *p, const struct lag_input *in, const struct lag_verdict *v)
-{
-	const struct lag_trend *trend = &v->trend;
-
-	if (!has_lasted(p, in, v) || v->still_ms >= in->window_ms)
-		return false;
-	if ((double)trend->consumed >= (1 - TREND_MARGIN) * (double)trend->produced)
-		return false;
-	/* A consumer that delays each record on purpose has more lag when traffic rises, but not older records. */
-	return (double)(p->latest.age_ms - p->older.age_ms) > TREND_MARGIN * (double)trend->span_ms;
-}
-
 static enum lag_status judge_trend(const struct lag_progress *p, const struct lag_input *in, struct lag_verdict *v)
 {
 	struct lag_trend *trend = &v->trend;
@@ -272,37 +287,79 @@ static enum lag_status judge_trend(const struct lag_progress *p, const struct la
 		v->catch_up_ms = catch_up_ms < (double)(INT64_MAX / 2) ? (int64_t)catch_up_ms : -1;
 		return LAG_CATCHING_UP;
 	}
-	if (trend->span_ms > 0 && is_losing_ground(p, in, v))
+	if (trend->span_ms > 0 && p->is_losing_ground && v->still_ms < in->window_ms)
 		return LAG_FALLING_BEHIND;
-	if (!has_inherited(p, in, LAG_FALLING_BEHIND) || p->behind_ms != p->inherited.behind_ms)
+	if (!lag_has_inherited(p, in, LAG_FALLING_BEHIND) || p->behind_ms != p->inherited.behind_ms)
 		return LAG_BEHIND;
 	*trend = p->inherited.trend;
 	return LAG_FALLING_BEHIND;
 }
 
-static enum lag_status judge_wait(const struct lag_input *in)
+static enum lag_wait find_wait(const struct lag_progress *p, const struct lag_input *in, const struct lag_verdict *v)
 {
-	int64_t allowed_ms = max(in->window_ms / 2, habits_allow_ms(in->habits, HABIT_BLOCKED, in->window_ms));
-
-	return in->now_ms - in->ends->transaction.began_ms >= allowed_ms ? LAG_BLOCKED : LAG_BEHIND;
+	if (p->offset != in->offset)
+		return WAIT_MOVING;
+	if (awaits_transaction(p, in->ends))
+		return in->has_consumer ? WAIT_TRANSACTION : WAIT_NOTHING;
+	if (p->has_record || (p->is_gone && p->next == p->offset))
+		return v->still_ms >= lag_grace_ms(in->window_ms) ? WAIT_STANDING : WAIT_MOVING;
+	/* No probe is made while a group commits. */
+	if (v->status == LAG_FALLING_BEHIND || (p->has_moved && v->still_ms <= unnoticed_ms(in)))
+		return WAIT_MOVING;
+	return WAIT_NOTHING;
 }
 
-static enum lag_status judge_behind(const struct lag_progress *p, const struct lag_input *in, struct lag_verdict *v)
+static struct lag_facts collect_facts(const struct lag_progress *p, const struct lag_input *in,
+				      const struct lag_verdict *v, bool is_age_bound)
 {
-	bool is_still = p->offset == in->offset;
+	struct lag_facts facts = {
+		.wait = find_wait(p, in, v),
+		.waited_ms = max(v->lag_ms, v->still_ms),
+		.is_losing_ground = v->status == LAG_FALLING_BEHIND,
+		.window_ms = in->window_ms,
+		.limit_ms = in->limit_ms,
+		.transaction_limit_ms = in->ends->transaction_limit_ms,
+	};
 
-	v->still_ms = is_still ? in->now_ms - p->moved_ms : 0;
+	/* The age is an estimate, which must not exceed the limit before the group has even been behind for so long. */
+	if (!is_age_bound)
+		facts.waited_ms = min(facts.waited_ms, in->now_ms - p->behind_ms + unnoticed_ms(in));
+	if (facts.wait == WAIT_TRANSACTION)
+		facts.waited_ms = in->now_ms - in->ends->transaction.began_ms;
+	if (facts.wait == WAIT_STANDING)
+		stall_add_facts(p, in, &facts);
+	return facts;
+}
+
+static void describe_stall(const struct lag_input *in, struct lag_verdict *v)
+{
+	if (v->rule == RULE_GONE)
+		v->loss = LOSS_FAILED;
+	else if (v->rule == RULE_UNASSIGNED)
+		v->loss = LOSS_UNASSIGNED;
+	else if (v->rule == RULE_STANDS_PAST_LIMIT && !in->has_consumer)
+		v->loss = LOSS_STOPPED;
+	if (v->loss == LOSS_NONE)
+		v->status = LAG_STUCK;
+	else if (!in->has_owner)
+		v->status = LAG_NO_CONSUMER;
+}
+
+static void judge_behind(const struct lag_progress *p, const struct lag_input *in, bool is_age_bound,
+			 struct lag_verdict *v)
+{
+	v->still_ms = p->offset == in->offset ? in->now_ms - p->waits_since_ms : 0;
 	v->reading = p->reading;
-	/* It stays stuck while a consumer that crashes on the record is being restarted. */
-	if (is_still && p->is_stuck && in->now_ms - p->held_ms < in->window_ms)
-		return LAG_STUCK;
-	if (is_still)
-		v->loss = p->loss;
-	if (!in->has_consumer || (v->loss != LOSS_NONE && !in->has_owner))
-		return LAG_NO_CONSUMER;
-	if (is_still && awaits_transaction(p, in->ends))
-		return judge_wait(in);
-	return judge_trend(p, in, v);
+	/* Kafka Connect commits once a minute, which is less often than the rounds come. */
+	if (in->has_consumer && (is_age_bound || v->lag_ms >= in->window_ms / LAG_ROUNDS_IN_WINDOW))
+		v->status = judge_trend(p, in, v);
+	struct lag_facts facts = collect_facts(p, in, v, is_age_bound);
+
+	v->rule = lag_decide(&facts);
+	if (v->rule == RULE_BLOCKED)
+		v->status = LAG_BLOCKED;
+	else if (v->rule != RULE_NONE && lag_rule_problem(v->rule) == PROBLEM_GROUP_STALLED)
+		describe_stall(in, v);
 }
 
 static void judge_retention(const struct lag_progress *p, const struct lag_input *in, struct lag_verdict *v)
@@ -317,8 +374,10 @@ static void judge_retention(const struct lag_progress *p, const struct lag_input
 		v->risk_amount = p->deleted;
 		return;
 	}
-	if (v->lag == 0 || v->status == LAG_KEEPING_UP || v->status == LAG_CATCHING_UP ||
-	    p->round_ms - p->behind_ms < in->window_ms)
+	if (v->lag == 0 || v->status == LAG_KEEPING_UP || v->status == LAG_CATCHING_UP)
+		return;
+	/* A consumer that begins with the oldest records needs time to show that it outruns retention. */
+	if (in->has_consumer && p->round_ms - p->behind_ms < in->window_ms)
 		return;
 	if (ends->retention_ms >= 0 && age_ms >= 0 && age_ms >= ends->retention_ms / 100 * RISK_PERCENT) {
 		v->risk = RISK_AGE;
@@ -349,11 +408,11 @@ struct lag_verdict lag_judge(const struct lag_progress *p, const struct lag_inpu
 	v.status = in->has_consumer ? LAG_KEEPING_UP : LAG_NO_CONSUMER;
 	if (!p)
 		return v;
-	if (v.next < ends->previous_end && !stall_is_last_record(p, in))
-		v.status = judge_behind(p, in, &v);
 	/* A record's timestamp is from its producer's clock, and counts only where the rounds do not reach. */
 	if (is_bound && record_age_ms(p, in) > v.lag_ms)
 		v.lag_ms = record_age_ms(p, in);
+	if (v.next < ends->previous_end && !stall_is_last_record(p, in))
+		judge_behind(p, in, is_bound, &v);
 	judge_retention(p, in, &v);
 	return v;
 }

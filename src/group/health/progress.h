@@ -1,17 +1,19 @@
 /*
- * progress.h - judges a group in one partition, by its commits and fetches there and the ends of the log.
+ * progress.h - follows a group in one partition, by its commits and fetches there and the ends of the log.
  *
  * A group is behind if it has not committed what the log had a round ago. So a record that arrives after a long silence
  * raises nothing, and neither does a consumer that commits seldom but then has everything. Only while a group is behind
- * does it have a struct lag_progress. "The window" is group.stall.warning.ms, and a round takes a tenth of it.
+ * does it have a struct lag_progress. "The window" is group.stall.warning.ms. rules.h decides what is a warning.
  */
 #ifndef GROUP_HEALTH_PROGRESS_H
 #define GROUP_HEALTH_PROGRESS_H
 
-#include "group/health/habits.h"
 #include "group/health/log_ends.h"
+#include "group/health/rebalances.h"
+#include "group/health/rules.h"
 
-#define LAG_ROUNDS_IN_WINDOW 10
+#define LAG_ROUNDS_IN_WINDOW 10		/* at least */
+#define LAG_ROUND_MAX_MS 20000		/* so that a fact is a warning within two minutes */
 
 enum lag_status {			/* stored in notes */
 	LAG_UNKNOWN,
@@ -27,7 +29,7 @@ enum lag_status {			/* stored in notes */
 enum lag_loss {				/* why nobody reads a partition that should be read; stored in notes */
 	LOSS_NONE,
 	LOSS_FAILED,			/* the group's last consumer has hung, died or keeps failing */
-	LOSS_STOPPED,			/* a service has ended, and has not come back */
+	LOSS_STOPPED,			/* it has ended in order, and the group's limit is exceeded */
 	LOSS_UNASSIGNED,		/* the group reads only other partitions of the topic */
 };
 
@@ -35,7 +37,7 @@ enum lag_reading {			/* what the fetches of a partition's owner show */
 	READING_UNKNOWN,
 	READING_ON,			/* they advance, or have reached the end */
 	READING_STOPPED,
-	READING_AGAIN,			/* they keep going back to the group's offset */
+	READING_AGAIN,			/* they keep going back to the same offset */
 };
 
 struct lag_trend {
@@ -56,22 +58,27 @@ struct lag_mark {			/* a round in which the offset had moved */
 
 struct lag_progress {
 	int64_t offset, committed_ms;	/* of the commit that the last round saw */
+	int64_t recommitted_ms;		/* the last round that saw the same offset committed again */
 	int64_t next;			/* nothing from `offset` to here is delivered to a consumer */
 	int64_t deleted;		/* offsets that retention has taken from there */
 	bool has_record;		/* there is one to deliver at `next` */
+	bool has_reached_offset;	/* `offset` was the end of the log, so the record there came later */
+	bool has_moved;			/* since it fell behind */
 	bool was_held, has_marks;
-	bool is_stuck;			/* stalls.h decides this and the next */
-	enum lag_loss loss;
+	bool is_gone, is_losing_ground;	/* as in struct lag_facts */
 	uint8_t failed_probes;
-	int64_t round_ms, behind_ms, moved_ms;	/* when the last round was, and since when those are so */
-	int64_t held_for_ms, held_ms;	/* for how long a consumer has had it without moving, and when last */
-	int64_t unfetched_for_ms, absent_for_ms, blocked_for_ms;	/* see enum habit */
+	int64_t round_ms, behind_ms, moved_ms;	/* when the last round was, and those that first saw it so */
+	int64_t waits_since_ms;		/* like moved_ms, but with the time before the first round */
+	int64_t deleted_ms;		/* when retention was seen to overtake the group */
+	int64_t held_for_ms, held_ms;	/* for how long a consumer has had it without a break, and when last */
+	int64_t idle_for_ms, passed_over_ms, unassigned_for_ms;	/* as in struct lag_facts */
 	enum lag_reading reading;
-	int32_t rewinds;		/* as its reader had them, and when they last changed */
+	int32_t rewinds, rewound_rounds;	/* as its reader had them, and in how many rounds they have changed */
+	int32_t losing_spans;		/* halves of a window in a row in which it has lost ground */
+	int64_t peak_lag;		/* in those */
 	int64_t rewound_to, rewound_ms;
-	int64_t fetched;		/* the offset that its owner has asked for last; -1: not known */
+	int64_t fetched, furthest;	/* the last and the highest of its owner's fetch offsets; -1: not known */
 	int64_t first_end;		/* without a commit: the records from here on are for the group */
-	double earlier_rate;		/* of the log, before the group fell behind; -1: not known */
 	int64_t probed_ms, record_age_ms;	/* the age that retention gave the next record then; -1: not known */
 	struct lag_mark older, newer, latest;
 	struct lag_summary inherited;	/* stands in for observations until inherited_until_ms */
@@ -80,26 +87,25 @@ struct lag_progress {
 
 struct lag_input {
 	const struct log_ends *ends;	/* may be NULL */
-	struct habits *habits;		/* of the group in this topic */
 	int64_t offset, committed_ms;	/* as they are now; the second is only compared with itself */
+	bool had_commit;		/* the last round saw the same offsets in the topic as the one before */
 	bool is_uncommitted;		/* the offset is only where the group is taken to be */
 	bool is_shared;			/* of a share group: the offset counts the finished records */
 	const struct log_reader *reader;	/* the owner's; NULL: not known */
 	bool is_only_reader;		/* no other connection can be mistaken for it */
-	int32_t poll_interval_ms;	/* the owner's */
-	bool restores_state;		/* the application is one of Kafka Streams */
+	int64_t silent_ms;		/* since the owner's last heartbeat or commit */
 	int64_t rebalanced_ms;		/* when the group did so last; INT64_MIN: not known */
-	bool has_dropped_out;		/* a member has hung or died since the offset has moved */
-	bool has_backlog;		/* it is working one off in this topic */
+	bool commits_in_topic;		/* recently */
+	bool is_sharing_work;		/* a share group has just finished a record of the topic, or renewed a lock */
 	bool is_unassigned;		/* it should have taken this partition too, and has not */
 	bool has_moved_on;		/* it reads only other topics now */
 	bool has_owner;			/* a member has the partition */
 	bool has_consumer;		/* that, or somebody commits without being a member */
-	bool is_deserted;		/* the group has no member, and nobody has committed for half a window */
-	bool has_failed;		/* its last member has hung or died */
-	int32_t endings;		/* how often it has lost its last member since the offset has moved */
-	int32_t failed_runs;		/* how many of those members joined after that, and died or hung */
+	bool is_deserted;		/* the group has no member, and nobody has committed since it had one */
+	struct group_ending ending;	/* of a deserted group */
+	int32_t fruitless_runs;		/* of its consumers, since the offset has moved */
 	int64_t now_ms, window_ms;
+	int64_t limit_ms;		/* delay.warning.ms */
 };
 
 enum lag_risk {
@@ -110,6 +116,7 @@ enum lag_risk {
 };
 
 struct lag_verdict {
+	enum lag_rule rule;
 	enum lag_status status;
 	enum lag_loss loss;
 	enum lag_reading reading;
@@ -121,19 +128,23 @@ struct lag_verdict {
 	int64_t risk_amount;		/* milliseconds that are left, percent of retention.bytes, or offsets */
 };
 
+int64_t lag_round_ms(int64_t window_ms);
+/* A consumer that has fetched or committed within this time is taken to be still at it. */
+int64_t lag_recent_ms(int64_t window_ms);
+
 /* Whether the group needs a struct lag_progress. */
 bool lag_is_behind(const struct lag_input *in);
 void lag_progress_init(struct lag_progress *progress, const struct lag_input *in);
 /* Once a round, if the leader has responded. */
 void lag_progress_update(struct lag_progress *progress, const struct lag_input *in);
-/* Instead of that, in the round in which the group has caught up. */
-void lag_progress_end(const struct lag_progress *progress, const struct lag_input *in);
-/* Whether a member has the partition, or somebody has committed there since the last round. */
+/* Whether a member has the partition, or somebody else keeps committing or going back there. */
 bool lag_is_held(const struct lag_progress *progress, const struct lag_input *in);
 struct lag_summary lag_summarize(const struct lag_progress *progress, const struct lag_input *in,
 				 const struct lag_verdict *verdict);
 /* Instead of lag_progress_init(). */
 void lag_progress_inherit(struct lag_progress *progress, const struct lag_summary *summary, int64_t now_ms);
+/* Whether an earlier coordinator has found that, less than a window ago. */
+bool lag_has_inherited(const struct lag_progress *progress, const struct lag_input *in, enum lag_status status);
 /* Since when an earlier coordinator has seen the group wait for the open transaction; INT64_MAX: none has. */
 int64_t lag_inherited_wait_ms(const struct lag_progress *progress, const struct lag_input *in);
 /* progress may be NULL. */
@@ -151,6 +162,8 @@ struct lag_probe_result {
 };
 
 bool lag_wants_probe(const struct lag_progress *progress, const struct lag_input *in);
+/* Whether a warning waits for it. */
+bool lag_is_probe_urgent(const struct lag_progress *progress, const struct lag_input *in);
 void lag_progress_probed(struct lag_progress *progress, const struct lag_probe_result *result, int64_t now_ms);
 
 #endif

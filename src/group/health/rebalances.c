@@ -1,6 +1,7 @@
 /* rebalances.c - see rebalances.h. */
 #include "group/health/rebalances.h"
 
+#include "base/minmax.h"
 #include "base/utf8.h"
 #include "group/group.h"
 #include "group/health/wording.h"
@@ -260,45 +261,72 @@ static enum rebalance_cause effective_cause(const struct rebalance *r)
 	return r->has_returned ? REBALANCE_RETURNED : r->event.cause;
 }
 
-static bool is_involuntary(const struct rebalance *r)
+static bool has_hung(const struct rebalance *r)
 {
-	return r->has_returned || r->event.cause == REBALANCE_POLL_INTERVAL ||
-	       r->event.cause == REBALANCE_SESSION_TIMEOUT || r->event.cause == REBALANCE_TIMEOUT;
+	return r->has_returned || r->event.cause == REBALANCE_POLL_INTERVAL;
 }
 
-bool rebalances_end_in_failure(const struct group *g, int64_t window_ms)
+static bool is_involuntary(const struct rebalance *r)
+{
+	return has_hung(r) || r->event.cause == REBALANCE_SESSION_TIMEOUT || r->event.cause == REBALANCE_TIMEOUT;
+}
+
+static bool is_ending(const struct rebalance *r)
+{
+	return r->was_last_member && (is_involuntary(r) || r->event.cause == REBALANCE_LEFT);
+}
+
+static int64_t last_heard_ms(const struct rebalance *r)
+{
+	return r->mono_ms - (r->event.cause == REBALANCE_SESSION_TIMEOUT ? r->event.session_ms : 0);
+}
+
+struct group_ending rebalances_find_ending(const struct group *g)
 {
 	const struct rebalance *r = g->history.latest;
 
-	if (!r || !r->was_last_member || !is_involuntary(r))
-		return false;
-	return r->event.cause == REBALANCE_POLL_INTERVAL || stayed_for(r, window_ms);
+	if (!r || !is_ending(r))
+		return (struct group_ending){ .has_failed = false };
+	return (struct group_ending){ is_involuntary(r), r->event.poll_interval_ms, r->event.joined_ms,
+				      last_heard_ms(r) };
 }
 
-int32_t rebalances_count_endings(const struct group *g, int64_t since_ms)
-{
-	int32_t n = 0;
+/*
+ * Counts members of which each had gone before the next one joined. A deployment or a lost host takes members that
+ * were there at the same time, so it counts once, however many they are and however they end.
+ */
+struct succession {
+	int32_t n;
+	int64_t joined_ms;		/* of the earliest one that counts */
+};
 
-	for (const struct rebalance *r = g->history.latest; r && r->mono_ms >= since_ms; r = r->earlier)
-		n += r->was_last_member;
-	return n;
+/* The latest departure comes first. */
+static void add_departure(struct succession *succession, const struct rebalance *r)
+{
+	/* No deployment makes a member hang, so there it does not matter since when it was one. */
+	int64_t joined_ms = r->event.joined_ms;
+
+	if (has_hung(r))
+		joined_ms = max(joined_ms, r->mono_ms - r->event.poll_interval_ms);
+	if (succession->n > 0 && last_heard_ms(r) > succession->joined_ms) {
+		succession->joined_ms = max(succession->joined_ms, joined_ms);
+		return;
+	}
+	succession->n++;
+	succession->joined_ms = joined_ms;
 }
 
-int32_t rebalances_count_failed_runs(const struct group *g, int64_t since_ms)
+int32_t rebalances_count_runs(const struct group *g, int64_t since_ms)
 {
-	int32_t n = 0;
+	struct succession runs = { .n = 0 };
 
-	for (const struct rebalance *r = g->history.latest; r && r->mono_ms >= since_ms; r = r->earlier)
-		n += r->was_last_member && is_involuntary(r) && r->event.joined_ms >= since_ms;
-	return n;
-}
-
-bool rebalances_have_failure(const struct group *g, int64_t since_ms)
-{
-	for (const struct rebalance *r = g->history.latest; r && r->mono_ms >= since_ms; r = r->earlier)
-		if (is_involuntary(r))
-			return true;
-	return false;
+	for (const struct rebalance *r = g->history.latest; r && r->mono_ms >= since_ms; r = r->earlier) {
+		if (!is_involuntary(r) && !is_ending(r))
+			continue;
+		if (has_hung(r) || r->event.joined_ms >= max(since_ms, 0))
+			add_departure(&runs, r);
+	}
+	return runs.n;
 }
 
 static void find_culprit(const struct rebalance *const *departures, int32_t n, struct rebalance_churn *churn)
@@ -317,32 +345,35 @@ static void find_culprit(const struct rebalance *const *departures, int32_t n, s
 	}
 }
 
-/*
- * Three things look alike and are no fault. In a rolling restart, members leave that have been there for long. The
- * workers of a batch job leave until the group is empty. And a host that fails takes many members at once, which is
- * one round, because nobody joins between them.
- */
+static bool has_dropped_out(const struct rebalance *r, bool has_group_ended, int64_t window_ms)
+{
+	if (is_involuntary(r))
+		return true;
+	/* The workers of a job leave until the group is empty. */
+	if (has_group_ended)
+		return false;
+	return r->event.cause == REBALANCE_LEFT && !stayed_for(r, window_ms / 2);
+}
+
 struct rebalance_churn rebalances_judge(const struct group *g, int64_t now_ms, int64_t window_ms)
 {
 	const struct rebalance *departures[REBALANCES_OF_GROUP_MAX];
 	struct rebalance_churn churn = { .rounds = 0 };
-	bool is_new_round = true, has_ended_in_order = false;
+	struct succession succession = { .n = 0 };
+	bool has_group_ended = false;
 	int32_t n = 0;
 
 	for (const struct rebalance *r = g->history.latest; r; r = r->earlier) {
-		bool is_leave = effective_cause(r) == REBALANCE_LEFT;
-
 		if (now_ms - r->mono_ms > (n == 0 ? window_ms : CHURN_WINDOWS * window_ms))
 			break;
-		is_new_round |= r->event.cause == REBALANCE_JOINED || r->event.cause == REBALANCE_RETURNED;
-		has_ended_in_order |= is_leave && r->was_last_member;
-		if (!is_involuntary(r) && (!is_leave || has_ended_in_order || stayed_for(r, window_ms)))
+		has_group_ended |= is_ending(r) && !is_involuntary(r);
+		if (!has_dropped_out(r, has_group_ended, window_ms))
 			continue;
 		departures[n++] = r;
-		churn.rounds += is_new_round;
+		add_departure(&succession, r);
 		churn.period_ms = now_ms - r->mono_ms;
-		is_new_round = false;
 	}
+	churn.rounds = succession.n;
 	if (churn.rounds < CHURN_ROUNDS)
 		return (struct rebalance_churn){ .rounds = 0 };
 	find_culprit(departures, n, &churn);

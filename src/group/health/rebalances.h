@@ -73,7 +73,7 @@ const char *rebalance_cause_name(enum rebalance_cause cause);
 void rebalance_describe(const struct rebalance_event *event, struct text *out);
 
 struct rebalance_churn {
-	int32_t rounds;			/* of members that went, with joins between them; 0: the group is calm */
+	int32_t rounds;			/* of members that went one after the other; 0: the group is calm */
 	int64_t period_ms;		/* since the first of those */
 	struct rebalance_event culprit;	/* the most frequent pair of a client and a cause; a view */
 	int32_t culprit_times;
@@ -81,14 +81,16 @@ struct rebalance_churn {
 
 /* Whether members keep dropping out of the group and coming back. window_ms is group.stall.warning.ms. */
 struct rebalance_churn rebalances_judge(const struct group *g, int64_t now_ms, int64_t window_ms);
-/* Whether the last member has hung, or has died after running for a window. A short job may end without leaving. */
-bool rebalances_end_in_failure(const struct group *g, int64_t window_ms);
-/* How often the group has lost its last member since then. */
-int32_t rebalances_count_endings(const struct group *g, int64_t since_ms);
-/* How many of those members had joined since then too, and have hung or died. */
-int32_t rebalances_count_failed_runs(const struct group *g, int64_t since_ms);
-/* Whether any member has hung or died since then. */
-bool rebalances_have_failure(const struct group *g, int64_t since_ms);
+/* How many consumers in a row have started since then, and have failed or left the group empty. */
+int32_t rebalances_count_runs(const struct group *g, int64_t since_ms);
+
+struct group_ending {			/* of its last member; zero: not known */
+	bool has_failed;		/* it has hung or died */
+	int32_t poll_interval_ms;
+	int64_t joined_ms, heard_ms;	/* monotonic */
+};
+
+struct group_ending rebalances_find_ending(const struct group *g);
 /* What to do about such a cause. */
 const char *rebalance_advice(enum rebalance_cause cause);
 

@@ -1,52 +1,50 @@
-/* stalls.c - see stalls.h. The times in the comments are those of the default window. */
+/* stalls.c - see stalls.h. */
 #include "group/health/stalls.h"
 
 #include "base/minmax.h"
 
-#define STALL_ROUNDS 7			/* with the two that it takes to see a lag, less than a window */
-#define UNFETCHED_ROUNDS 5		/* and it takes two more to see that fetches have stopped */
-#define REWINDS_MIN 3			/* a rebalance makes a consumer fetch again too */
-#define FRUITLESS_RUNS 3		/* of a consumer that is restarted again and again */
-#define FAILED_RUNS 2			/* the same, if it has also died each time */
+#define REWINDS_MIN 3			/* a lost response makes a consumer fetch again too */
+#define REWOUND_ROUNDS_MIN 2
+#define FRUITLESS_RUNS_MIN 2
 #define LAST_RECORD_OFFSETS 2		/* with the marker of its transaction */
-#define UNKNOWN_HABIT_WINDOWS 15	/* longer than the hour or two after which a sink closes its files */
-#define GRACE_WINDOWS 6
-#define DEFAULT_POLL_INTERVAL_MS 300000
 
-static int64_t rounds_ms(const struct lag_input *in, int rounds)
+/* ---- fetches ---- */
+
+static void count_rewinds(struct lag_progress *p, const struct lag_input *in)
 {
-	return rounds * in->window_ms / LAG_ROUNDS_IN_WINDOW;
-}
+	const struct log_reader *reader = in->reader;
+	/* Each rebalance of a deployment sends the members back to their commits. */
+	bool has_rebalanced = in->rebalanced_ms >= p->round_ms - lag_round_ms(in->window_ms);
 
-static bool is_not_fetching_on(const struct lag_progress *p)
-{
-	return p->reading == READING_STOPPED || p->reading == READING_AGAIN;
+	if (reader->rewound_to != p->rewound_to) {
+		p->rewound_rounds = 0;
+	} else if (reader->rewinds != p->rewinds && !has_rebalanced) {
+		p->rewound_rounds = min(p->rewound_rounds + 1, REWOUND_ROUNDS_MIN);
+		p->rewound_ms = in->now_ms;
+	}
+	p->rewinds = reader->rewinds;
+	p->rewound_to = reader->rewound_to;
 }
-
-/* ---- evidence ---- */
 
 static bool is_fetching_again(const struct lag_progress *p, const struct lag_input *in)
 {
-	if (p->rewinds < REWINDS_MIN || in->now_ms - p->rewound_ms > rounds_ms(in, 2))
+	if (p->rewinds < REWINDS_MIN || p->rewound_rounds < REWOUND_ROUNDS_MIN)
 		return false;
-	return in->is_uncommitted || (p->rewound_to >= p->offset && p->rewound_to <= p->next);
+	return in->is_uncommitted || p->rewound_to >= in->offset;
 }
 
 void stall_follow_reader(struct lag_progress *p, const struct lag_input *in)
 {
-	const struct log_reader *reader = in->reader;
 	int64_t before = p->fetched;
 
-	if (!in->has_owner || !in->ends->has_readers)
+	if (in->reader) {
+		p->fetched = in->reader->offset;
+		count_rewinds(p, in);
+	} else if (!in->has_owner || !in->ends->has_readers) {
 		p->fetched = -1;
-	else if (reader)
-		p->fetched = reader->offset;
-	if (reader) {
-		if (before >= 0 && reader->rewinds != p->rewinds)
-			p->rewound_ms = in->now_ms;
-		p->rewinds = reader->rewinds;
-		p->rewound_to = reader->rewound_to;
 	}
+	if (in->now_ms - p->rewound_ms > lag_recent_ms(in->window_ms))
+		p->rewound_rounds = 0;
 	if (p->fetched < 0)
 		p->reading = READING_UNKNOWN;
 	else if (is_fetching_again(p, in))
@@ -57,163 +55,107 @@ void stall_follow_reader(struct lag_progress *p, const struct lag_input *in)
 		p->reading = READING_ON;
 }
 
-/* Somebody should be reading the partition, although nobody holds it. */
-static bool is_expected(const struct lag_input *in)
+/* ---- the last consumer ---- */
+
+/* Most clients do not say that they leave because they hang. But they have held a record without a commit. */
+static bool has_hung(const struct lag_progress *p, const struct lag_input *in)
 {
-	if (in->has_owner || in->has_moved_on)
+	const struct group_ending *ending = &in->ending;
+
+	if (in->is_shared)
+		return p->idle_for_ms >= lag_grace_ms(in->window_ms);
+	if (ending->poll_interval_ms <= 0)
 		return false;
-	if (in->is_unassigned)
-		return true;
-	return !in->is_uncommitted && habits_find_service(in->habits, in->window_ms) != SERVICE_NONE;
+	int64_t held_ms = ending->heard_ms - max(p->waits_since_ms, ending->joined_ms);
+
+	return held_ms >= min(ending->poll_interval_ms / 2, LAG_GRACE_MAX_MS);
 }
 
-static void learn_absence(const struct lag_progress *p, const struct lag_input *in)
+static bool has_consumer_gone(const struct lag_progress *p, const struct lag_input *in)
 {
-	if (p->loss != LOSS_UNASSIGNED)
-		habits_learn(in->habits, HABIT_ABSENT, p->absent_for_ms, in->now_ms, in->window_ms);
+	if (!in->is_deserted)
+		return false;
+	if (in->fruitless_runs >= FRUITLESS_RUNS_MIN)
+		return true;
+	/* A sink's offset is always old, so this keeps its restart from being a finding at once. */
+	if (in->now_ms - in->ending.heard_ms < lag_grace_ms(in->window_ms))
+		return false;
+	return in->ending.has_failed || has_hung(p, in);
+}
+
+/* ---- periods ---- */
+
+void stall_forget(struct lag_progress *p, int64_t now_ms)
+{
+	p->moved_ms = p->waits_since_ms = now_ms;
+	p->idle_for_ms = p->passed_over_ms = p->unassigned_for_ms = 0;
+	p->furthest = -1;
+	p->is_gone = false;
+}
+
+static bool has_worked(const struct lag_progress *p, const struct lag_input *in)
+{
+	/* The earlier coordinator may have seen it go back or be passed over, which takes this one a while. */
+	if (lag_has_inherited(p, in, LAG_STUCK) && p->offset == p->inherited.offset)
+		return false;
+	return in->is_sharing_work || (p->furthest >= 0 && p->fetched > p->furthest);
 }
 
 /* Time counts only with a consumer and a leader, or a job that runs every hour would be stuck at its start. */
 void stall_count_time(struct lag_progress *p, const struct lag_input *in)
 {
-	bool stays_held = p->was_held && lag_is_held(p, in);
-	int64_t elapsed_ms = min(in->now_ms - p->round_ms, rounds_ms(in, 2));
+	int64_t elapsed_ms = min(in->now_ms - p->round_ms, lag_recent_ms(in->window_ms));
+	int64_t held_ms = p->was_held && lag_is_held(p, in) ? elapsed_ms : 0;
 
-	/* Flink and Kafka Streams take the oldest records first, and let the other partitions wait for those. */
-	if (in->has_backlog && p->reading != READING_AGAIN)
-		elapsed_ms = 0;
-	/* The members of a share group take turns at all partitions. */
-	if (in->has_backlog && in->is_shared)
-		p->held_for_ms = 0;
-	if (stays_held)
-		p->held_for_ms += elapsed_ms;
-	if (is_not_fetching_on(p))
-		p->unfetched_for_ms += elapsed_ms;
-	else if (p->reading == READING_ON)
-		p->unfetched_for_ms = 0;
-	if (stays_held || in->has_moved_on) {
-		learn_absence(p, in);
-		p->absent_for_ms = 0;
-		p->loss = LOSS_NONE;
-	} else if (is_expected(in)) {
-		p->absent_for_ms += elapsed_ms;
-	}
+	p->held_for_ms = lag_is_held(p, in) ? p->held_for_ms + held_ms : 0;
+	p->idle_for_ms = has_worked(p, in) ? 0 : p->idle_for_ms + held_ms;
+	p->furthest = max(p->furthest, p->fetched);
+	p->passed_over_ms = in->commits_in_topic ? p->passed_over_ms + held_ms : 0;
+	if (!in->is_unassigned)
+		p->unassigned_for_ms = 0;
+	else if (p->behind_ms == in->now_ms)
+		p->unassigned_for_ms = in->now_ms - p->waits_since_ms;
+	else
+		p->unassigned_for_ms += elapsed_ms;
+	/* A consumer that fails again right after each start must not end the finding each time. */
+	if (in->has_moved_on || p->held_for_ms >= lag_grace_ms(in->window_ms))
+		p->is_gone = false;
+	else if (in->now_ms - p->waits_since_ms >= lag_grace_ms(in->window_ms))
+		p->is_gone |= has_consumer_gone(p, in);
 }
 
-void stall_learn(const struct lag_progress *p, const struct lag_input *in)
+void stall_add_facts(const struct lag_progress *p, const struct lag_input *in, struct lag_facts *facts)
 {
-	learn_absence(p, in);
-	/* A consumer that went on only after a restart was really stuck. */
-	if (p->is_stuck && in->rebalanced_ms > p->moved_ms + rounds_ms(in, 2))
+	facts->is_gone = p->is_gone;
+	facts->silent_ms = in->silent_ms;
+	facts->unassigned_ms = in->has_owner ? 0 : p->unassigned_for_ms;
+	/* The others outlast the restart of a consumer, but not its end. */
+	if (in->now_ms - p->held_ms >= in->window_ms)
 		return;
-	habits_learn(in->habits, HABIT_UNCOMMITTED, p->held_for_ms, in->now_ms, in->window_ms);
-	habits_learn(in->habits, HABIT_UNFETCHED, p->unfetched_for_ms, in->now_ms, in->window_ms);
+	facts->is_going_back = p->reading == READING_AGAIN || in->fruitless_runs >= FRUITLESS_RUNS_MIN;
+	facts->idle_ms = p->idle_for_ms;
+	facts->passed_over_ms = p->passed_over_ms;
 }
 
-/* ---- rules ---- */
+bool stall_is_suspected(const struct lag_progress *p, const struct lag_input *in)
+{
+	if (in->is_unassigned || in->fruitless_runs > 0 || p->rewound_rounds > 0)
+		return true;
+	if (p->is_gone || in->ending.has_failed)
+		return true;
+	return in->silent_ms >= lag_grace_ms(in->window_ms) / 2 || p->idle_for_ms >= in->window_ms / 4;
+}
 
-/* Some libraries commit the offset of the last record instead of the next. */
 bool stall_is_last_record(const struct lag_progress *p, const struct lag_input *in)
 {
 	if (in->ends->stable < in->ends->end || in->ends->previous_end - p->next > LAST_RECORD_OFFSETS)
 		return false;
-	if (in->is_uncommitted || in->has_failed || is_not_fetching_on(p) || p->is_stuck || p->loss != LOSS_NONE)
+	if (in->is_uncommitted || p->next != p->offset || p->has_reached_offset)
+		return false;
+	if (in->ending.has_failed || p->is_gone || p->idle_for_ms >= in->window_ms)
 		return false;
 	/* It may be a long job, and a leader of an earlier release does not tell that its lock is renewed. */
 	if (in->is_shared)
 		return !in->ends->has_readers;
-	return !in->habits->reaches_end;
-}
-
-/* A sink that commits after so many records takes as long as they need to arrive. */
-static bool is_within_usual_step(const struct lag_progress *p, const struct lag_input *in)
-{
-	return in->habits->step > 1 && (in->ends->end - p->next) / 2 <= in->habits->step;
-}
-
-static bool outlasts(const struct lag_input *in, enum habit habit, int64_t period_ms, int64_t least_ms)
-{
-	return period_ms >= max(least_ms, habits_allow_ms(in->habits, habit, in->window_ms));
-}
-
-int64_t stall_grace_ms(const struct lag_progress *p, const struct lag_input *in)
-{
-	if (p->reading == READING_AGAIN)
-		return 0;
-	/* Kafka Streams restores the state of a new task before it reads the input. */
-	if (in->restores_state && in->rebalanced_ms >= p->moved_ms - rounds_ms(in, 3))
-		return GRACE_WINDOWS * in->window_ms;
-	if (in->poll_interval_ms > DEFAULT_POLL_INTERVAL_MS)
-		return min(in->poll_interval_ms, GRACE_WINDOWS * in->window_ms);
-	return 0;
-}
-
-/* A consumer that exceeds its poll interval on each try never holds the partition for long at a time. */
-static bool keeps_dropping_out(const struct lag_progress *p, const struct lag_input *in)
-{
-	if (!in->has_dropped_out || !in->habits->is_known || p->held_for_ms < rounds_ms(in, 2))
-		return false;
-	return !is_within_usual_step(p, in) &&
-	       outlasts(in, HABIT_UNCOMMITTED, in->now_ms - p->moved_ms, rounds_ms(in, STALL_ROUNDS));
-}
-
-static bool is_overdue(const struct lag_progress *p, const struct lag_input *in)
-{
-	if (p->held_for_ms < stall_grace_ms(p, in))
-		return false;
-	if (!in->has_backlog && keeps_dropping_out(p, in))
-		return true;
-	if (p->held_for_ms < rounds_ms(in, STALL_ROUNDS))
-		return false;
-	if (is_not_fetching_on(p))
-		return outlasts(in, HABIT_UNFETCHED, p->unfetched_for_ms, rounds_ms(in, UNFETCHED_ROUNDS));
-	if (is_within_usual_step(p, in))
-		return false;
-	if (in->habits->is_known)
-		return outlasts(in, HABIT_UNCOMMITTED, p->held_for_ms, 0);
-	/* A new consumer that reads on is more often a sink that has not closed its first files than a fault. */
-	if (p->reading == READING_ON)
-		return outlasts(in, HABIT_UNCOMMITTED, p->held_for_ms, UNKNOWN_HABIT_WINDOWS * in->window_ms);
-	return outlasts(in, HABIT_UNCOMMITTED, p->held_for_ms, in->window_ms);
-}
-
-/* A job that has read everything and ended in order looks the same by its offsets, and must raise nothing. */
-static bool has_consumer_failed(const struct lag_progress *p, const struct lag_input *in)
-{
-	if (!in->is_deserted)
-		return false;
-	if (in->endings >= FRUITLESS_RUNS || in->failed_runs >= FAILED_RUNS)
-		return true;
-	/* A sink's offset is always old, so this keeps its restart from being a finding at once. */
-	if (in->now_ms - p->held_ms < rounds_ms(in, 2))
-		return false;
-	if (in->has_failed || p->unfetched_for_ms >= rounds_ms(in, 2))
-		return true;
-	/* Most clients do not say that they leave because they hang. But they have held a record without a commit. */
-	return p->held_for_ms >= rounds_ms(in, 2) && !is_within_usual_step(p, in);
-}
-
-static enum lag_loss find_loss(const struct lag_progress *p, const struct lag_input *in)
-{
-	if (in->has_owner || in->has_moved_on || in->now_ms - p->moved_ms < rounds_ms(in, STALL_ROUNDS))
-		return LOSS_NONE;
-	if (has_consumer_failed(p, in))
-		return LOSS_FAILED;
-	if (!is_expected(in) || !outlasts(in, HABIT_ABSENT, p->absent_for_ms, rounds_ms(in, STALL_ROUNDS)))
-		return LOSS_NONE;
-	if (in->is_unassigned)
-		return LOSS_UNASSIGNED;
-	/* Without members, only a missing commit shows that it has stopped. */
-	if (!in->habits->had_members && is_within_usual_step(p, in))
-		return LOSS_NONE;
-	return LOSS_STOPPED;
-}
-
-void stall_decide(struct lag_progress *p, const struct lag_input *in)
-{
-	if (!p->has_record)
-		return;
-	p->is_stuck |= p->was_held && is_overdue(p, in);
-	if (p->loss == LOSS_NONE)
-		p->loss = find_loss(p, in);
+	return p->reading != READING_STOPPED && p->reading != READING_AGAIN;
 }

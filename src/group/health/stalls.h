@@ -1,9 +1,4 @@
-/*
- * stalls.h - decides whether an offset that stands still is a fault. It is a part of progress.h.
- *
- * An offset stands still for good reasons too, so each rule needs evidence: the consumer's fetches, how it has left,
- * or a break with the group's habits. Once a rule holds, the finding stays until the offset moves.
- */
+/* stalls.h - collects the facts about an offset that stands still, for rules.h. It is a part of progress.h. */
 #ifndef GROUP_HEALTH_STALLS_H
 #define GROUP_HEALTH_STALLS_H
 
@@ -13,13 +8,12 @@
 void stall_follow_reader(struct lag_progress *p, const struct lag_input *in);
 /* For a round in which the offset has not moved. */
 void stall_count_time(struct lag_progress *p, const struct lag_input *in);
-/* The last step of a round. Sets is_stuck and loss. */
-void stall_decide(struct lag_progress *p, const struct lag_input *in);
-/* The offset has moved: its wait may be a habit. */
-void stall_learn(const struct lag_progress *p, const struct lag_input *in);
-/* How long the application may need for what it has announced, or for what its kind does after a rebalance. */
-int64_t stall_grace_ms(const struct lag_progress *p, const struct lag_input *in);
-/* Whether the group has not committed only the last record, and that is its way. */
+/* The offset has moved, or nothing waits there. */
+void stall_forget(struct lag_progress *p, int64_t now_ms);
+void stall_add_facts(const struct lag_progress *p, const struct lag_input *in, struct lag_facts *facts);
+/* Whether a fact is about to be a warning, if there is a record. */
+bool stall_is_suspected(const struct lag_progress *p, const struct lag_input *in);
+/* Whether the group has committed the offset of the last record instead of the next, as some libraries do. */
 bool stall_is_last_record(const struct lag_progress *p, const struct lag_input *in);
 
 #endif

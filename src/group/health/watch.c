@@ -4,9 +4,7 @@
 #include "base/minmax.h"
 #include "group/health/findings.h"
 #include "group/health/positions.h"
-
-#define KNOWN_MOVES 3			/* after so many commits in each partition, the habits of a group count */
-#define BACKLOG_ROUNDS 3		/* a shorter lag is that between two commits */
+#include "group/share_state.h"
 
 void lag_watch_init(struct lag_watch *watch, int64_t window_ms, uint64_t seed)
 {
@@ -75,7 +73,7 @@ static void add_log(struct lag_watch *watch, const struct log_key *key)
 static void add_probe(struct lag_watch *watch, const struct group *g, const struct position *position)
 {
 	const struct lag_progress *progress = &position->observed->progress;
-	bool is_urgent = max(progress->held_for_ms, progress->absent_for_ms) >= watch->window_ms / 4;
+	bool is_urgent = lag_is_probe_urgent(progress, &position->input);
 
 	if ((is_urgent ? watch->urgent_probes_n : watch->probes_n - watch->urgent_probes_n) == LAG_PROBES_MAX)
 		return;
@@ -92,7 +90,7 @@ static void add_probe(struct lag_watch *watch, const struct group *g, const stru
 
 struct topic_pass {			/* what a pass finds in the partitions of one group in one topic */
 	uint64_t offsets_sum;
-	bool has_backlog, has_uncommitted, keeps_up, has_owner;
+	bool is_renewed, has_uncommitted;
 	bool is_suspect;
 };
 
@@ -112,35 +110,11 @@ static void follow_behind(struct lag_watch *watch, struct positions *all, struct
 
 	lag_progress_update(progress, in);
 	ends->transaction.began_ms = min(ends->transaction.began_ms, lag_inherited_wait_ms(progress, in));
-	ends->wants_bytes |= ends->retention_bytes > 0 && watch->now_ms - progress->behind_ms >= watch->window_ms / 2;
+	if (watch->now_ms - progress->behind_ms >= lag_grace_ms(watch->window_ms))
+		ends->wants_bytes |= ends->retention_bytes > 0;
 	ends->wants_transaction |= in->has_consumer && progress->next == ends->stable;
 	if (lag_wants_probe(progress, in))
 		add_probe(watch, all->g, position);
-}
-
-static bool is_working_off_backlog(const struct position *position, const struct lag_verdict *verdict)
-{
-	const struct lag_progress *progress = &position->observed->progress;
-	const struct lag_input *in = &position->input;
-
-	if (position->is_renewed)
-		return true;
-	if (progress->moved_ms != in->now_ms || progress->behind_ms == in->now_ms)
-		return false;
-	if (in->is_shared)
-		return true;
-	return verdict->status == LAG_CATCHING_UP &&
-	       in->now_ms - progress->behind_ms >= BACKLOG_ROUNDS * in->window_ms / LAG_ROUNDS_IN_WINDOW;
-}
-
-/* An offset at the end shows a habit only if a consumer has committed it, and not `moldau groups reset` before. */
-static bool has_committed_end(const struct group *g, const struct position *position)
-{
-	const struct lag_input *in = &position->input;
-
-	if (in->is_uncommitted || in->offset == 0 || in->offset < position->ends->end)
-		return false;
-	return in->has_consumer && (!g->history.latest || in->committed_ms >= g->history.latest->wall_ms);
 }
 
 static void gather_evidence(struct positions *all, struct position *position, struct topic_pass *pass)
@@ -149,15 +123,13 @@ static void gather_evidence(struct positions *all, struct position *position, st
 	struct observations *observations = all->g->observations;
 	const struct lag_input *in = &position->input;
 
-	pass->keeps_up |= verdict.status == LAG_KEEPING_UP;
-	pass->has_owner |= in->has_owner;
-	all->observed->habits.reaches_end |= all->observed->moves > 0 && has_committed_end(all->g, position);
 	observations->has_fetched |= in->reader != NULL;
 	observations->has_not_fetched |= position->owner && position->ends->has_readers && !in->reader;
 	if (!position->observed)
 		return;
-	pass->has_backlog |= is_working_off_backlog(position, &verdict);
+	pass->is_renewed |= position->is_renewed;
 	position->observed->has_warning = position_has_warning(position, &verdict);
+	observations->has_warning |= position->observed->has_warning;
 	position->observed->summary = lag_summarize(&position->observed->progress, in, &verdict);
 	/* A probe of this round may still show that its records are near their retention. */
 	pass->is_suspect |= position->observed->has_warning || verdict.lag > 0;
@@ -183,12 +155,10 @@ static void follow_position(struct lag_watch *watch, struct positions *all, stru
 	else
 		ends->is_used = true;
 	if (ends && ends->is_known && ends->previous_end >= 0) {
-		if (needs_progress(position)) {
+		if (needs_progress(position))
 			follow_behind(watch, all, position);
-		} else if (position->observed) {
-			lag_progress_end(&position->observed->progress, &position->input);
+		else
 			position->observed = NULL;
-		}
 		gather_evidence(all, position, pass);
 	}
 	if (!position->observed)
@@ -199,25 +169,19 @@ static void follow_position(struct lag_watch *watch, struct positions *all, stru
 		ends->wants_bounds = true;
 }
 
-static void refresh_habits(const struct lag_watch *watch, const struct positions *all)
+static void remember_failure(const struct positions *all, bool has_moved)
 {
-	struct commit_steps steps = all->offsets ? all->offsets->steps : (struct commit_steps){ 0 };
-	struct habits *habits = &all->observed->habits;
+	const struct group *g = all->g;
+	struct observed_topic *topic = all->observed;
 
-	habits->step = steps.usual;
-	if (all->g->share)
-		habits->is_known = all->observed->moves >= KNOWN_MOVES;
-	else if (steps.n / KNOWN_MOVES >= min(all->topic.partitions, all->observed->first_partitions))
-		habits->is_known = true;
-	habits_forget_old(habits, watch->now_ms, watch->window_ms);
-}
-
-static void remember_failure(const struct lag_watch *watch, const struct group *g, struct observed_topic *topic)
-{
-	if (!group_is_empty(g) || topic->has_moved)
+	if (!positions_are_deserted(all))
 		topic->has_failed = false;
-	if (g->history.latest)
-		topic->has_failed = rebalances_end_in_failure(g, watch->window_ms);
+	else if (g->history.latest)
+		topic->has_failed = rebalances_find_ending(g).has_failed;
+	else if (g->share && g->share->has_expired)	/* if some have left in order, the group was meant to end */
+		topic->has_failed = !g->share->has_left;
+	else
+		topic->has_failed &= !has_moved;
 }
 
 /* Returns whether the group may have a finding there. Adds the number of partitions to *work. */
@@ -232,20 +196,20 @@ static bool follow_topic(struct lag_watch *watch, struct positions *all, uint32_
 
 	if (!topic)
 		return false;
-	refresh_habits(watch, all);
 	for (; positions_next(all, &position); (*work)++)
 		follow_position(watch, all, &position, &pass);
+	bool has_moved = topic->has_offsets_sum && pass.offsets_sum != topic->offsets_sum;
+
+	if (has_moved)
+		topic->moved_ms = watch->now_ms;
 	topic->is_seen = true;
-	topic->has_moved = topic->has_offsets_sum && pass.offsets_sum != topic->offsets_sum;
-	topic->moves += topic->has_moved && topic->moves < KNOWN_MOVES;
+	topic->is_still = topic->has_offsets_sum && !has_moved;
 	topic->offsets_sum = pass.offsets_sum;
 	topic->has_offsets_sum = true;
-	topic->has_backlog = pass.has_backlog;
+	/* The members of a share group take turns at all partitions. */
+	topic->is_sharing_work = all->g->share && (has_moved || pass.is_renewed);
 	topic->has_uncommitted = pass.has_uncommitted;
-	if (pass.keeps_up)
-		habits_note_keeping_up(&topic->habits, pass.has_owner, watch->now_ms, watch->window_ms);
-	topic->service = habits_find_service(&topic->habits, watch->window_ms);
-	remember_failure(watch, all->g, topic);
+	remember_failure(all, has_moved);
 	return pass.is_suspect;
 }
 
@@ -259,6 +223,8 @@ uint32_t shard_watch(struct shard *s, struct lag_watch *watch, void (*on_suspect
 		bool is_suspect = group_churn(g, watch).rounds > 0 || group_obstacle(g, watch).len >= 0;
 		struct positions all;
 
+		if (g->observations)
+			g->observations->has_warning = false;
 		positions_open(&all, g, watch);
 		while (positions_next_topic(&all))
 			is_suspect |= follow_topic(watch, &all, &work);

@@ -54,6 +54,7 @@ static void on_rebalance_timeout(struct gtimer *timer)
 
 void streams_restart_session(struct streams_member *m)
 {
+	m->heard_ms = m->g->s->mono;
 	m->session_timer.fire = on_session_timeout;
 	timers_set(&m->g->s->timers, &m->session_timer, m->g->s->mono + session_timeout_ms(m));
 }

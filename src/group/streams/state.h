@@ -64,6 +64,7 @@ struct streams_member {
 	int64_t bytes;			/* its part of group_port.members_bytes */
 	int64_t joined_ms;		/* monotonic; -1: before this shard was loaded */
 	bool is_stopping;		/* it ran when the application was asked to shut down; not stored */
+	int64_t heard_ms;		/* monotonic: when its session was last renewed */
 	struct gtimer session_timer, rebalance_timer;
 };
 

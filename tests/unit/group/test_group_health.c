@@ -8,7 +8,7 @@
 #include "group/health/observations.h"
 #include "group/records.h"
 
-#define WINDOW_MS INT64_C(600000)
+#define WINDOW_MS INT64_C(200000)
 #define ROUND_MS (WINDOW_MS / LAG_ROUNDS_IN_WINDOW)
 #define HOUR_MS INT64_C(3600000)
 
@@ -18,7 +18,6 @@ static struct {
 	struct log_ends ends;
 	struct log_sample log;		/* stable -1: no transaction is open */
 	struct lag_input in;
-	struct habits habits;
 	struct lag_progress progress;
 	bool is_behind;
 	int64_t markers_from, markers_to;	/* these offsets deliver nothing */
@@ -33,9 +32,7 @@ static void begin_partition(void)
 	memset(&w, 0, sizeof w);
 	log_ends_init(&w.ends, &(struct log_key){ .partition = 0 });
 	w.log = (struct log_sample){ .stable = -1, .bytes = -1 };
-	w.in = (struct lag_input){ .ends = &w.ends, .habits = &w.habits, .has_owner = true, .has_consumer = true,
-				   .window_ms = WINDOW_MS };
-	w.habits.reaches_end = true;
+	w.in = (struct lag_input){ .ends = &w.ends, .has_owner = true, .has_consumer = true, .window_ms = WINDOW_MS };
 }
 
 static struct lag_verdict verdict(void)
@@ -100,7 +97,7 @@ Test(lag, a_record_that_is_not_committed_for_a_window_is_stuck_until_a_commit)
 	cr_assert(!has_warned());
 	struct lag_verdict v = run(1, 100, 0);
 
-	cr_assert(v.status == LAG_STUCK && v.next == 600 && v.lag == 1200 && v.still_ms == WINDOW_MS);
+	cr_assert(v.status == LAG_STUCK && v.next == 600 && v.lag == 1200 && v.still_ms >= WINDOW_MS);
 	cr_assert(v.lag_ms > 11 * ROUND_MS && v.lag_ms <= 12 * ROUND_MS);
 	cr_assert_eq(run(100, 100, 0).status, LAG_STUCK);
 	cr_assert_eq(w.probes, 1);
@@ -161,15 +158,15 @@ Test(lag, a_consumer_that_crashes_on_a_record_stays_stuck_between_its_restarts)
 	cr_assert_eq(run(10, 10, 0).status, LAG_NO_CONSUMER);
 }
 
-static bool is_named_after_leaving(int rounds_held, bool has_failed, int32_t endings)
+static bool is_named_after_leaving(int rounds_held, bool has_failed, int32_t runs)
 {
 	begin_partition();
 	run(3, 10, 10);
 	run(rounds_held, 10, 0);
 	set_consumer(false);
 	w.in.is_deserted = true;
-	w.in.has_failed = has_failed;
-	w.in.endings = endings;
+	w.in.ending = (struct group_ending){ has_failed, 5 * ROUND_MS, -1, w.in.now_ms };
+	w.in.fruitless_runs = runs;
 	cr_assert_not(run(1, 10, 0).loss);
 	return run(LAG_ROUNDS_IN_WINDOW - 1 - rounds_held, 10, 0).loss == LOSS_FAILED;
 }
@@ -279,13 +276,13 @@ Test(lag, records_that_the_leader_cannot_deliver_hold_a_group_up)
 
 Test(lag, retention_by_age_warns_before_it_deletes_and_what_it_deleted_is_no_lag)
 {
-	w.ends.retention_ms = 10 * HOUR_MS;
+	w.ends.retention_ms = 600 * ROUND_MS;
 	run(3, 10, 10);
 	set_consumer(false);
 	cr_assert_eq(run(7 * 60, 10, 0).risk, RISK_NONE);
 	struct lag_verdict v = run(2 * 60, 10, 0);
 
-	cr_assert(v.risk == RISK_AGE && llabs(v.risk_amount - HOUR_MS) < WINDOW_MS);
+	cr_assert(v.risk == RISK_AGE && llabs(v.risk_amount - 60 * ROUND_MS) < WINDOW_MS);
 	w.log.start = w.log.end;
 	v = run(2, 0, 0);
 	cr_assert(v.risk == RISK_DELETED && v.risk_amount == 5400 && v.lag == 0);
@@ -324,26 +321,52 @@ Test(lag, the_age_of_records_survives_the_thinning_of_arrivals)
 	}
 }
 
-Test(lag, one_outage_is_no_habit_and_two_are)
+Test(lag, earlier_outages_do_not_hide_the_next_one)
 {
-	w.habits.is_known = true;
 	run(3, 10, 10);
-	for (int outage = 0; outage < 3; outage++) {
-		cr_assert_eq(run(30, 10, 0).status, outage < 2 ? LAG_STUCK : LAG_BEHIND);
-		run(1, 10, 100);
+	for (int outage = 0; outage < 5; outage++) {
+		cr_assert_eq(run(13, 10, 0).status, LAG_STUCK);
 		run(30, 10, 100);
 	}
-	cr_assert_eq(run(50, 10, 0).status, LAG_STUCK);
-	habits_forget_old(&w.habits, w.in.now_ms + 9 * 24 * HOUR_MS, WINDOW_MS);
-	cr_assert_eq(habits_allow_ms(&w.habits, HABIT_UNCOMMITTED, WINDOW_MS), 0);
 }
 
-Test(lag, traffic_that_outgrows_its_consumer_for_good_is_named_when_records_wait_for_long)
+Test(lag, a_steady_delay_is_a_warning_only_beyond_the_limit)
 {
-	w.habits.is_known = true;
-	run(40, 100, 100);
-	cr_assert_eq(run(20, 300, 100).status, LAG_BEHIND);
-	cr_assert_eq(run(5, 300, 100).status, LAG_FALLING_BEHIND);
+	run(3, 100, 100);
+	run(6, 100, 0);
+	cr_assert_eq(run(50, 100, 100).rule, RULE_NONE);
+	w.in.limit_ms = 7 * ROUND_MS;
+	cr_assert_eq(verdict().rule, RULE_NONE);
+	w.in.limit_ms = 5 * ROUND_MS;
+	cr_assert_eq(verdict().rule, RULE_MOVES_PAST_LIMIT);
+	cr_assert_eq(run(2, 100, 200).rule, RULE_NONE);
+}
+
+Test(lag, a_marker_does_not_exceed_a_limit)
+{
+	w.in.limit_ms = 1000;
+	run(3, 10, 10);
+	w.markers_from = 30;
+	w.markers_to = w.log.end = 35;
+	for (int i = 0; i < 30; i++)
+		cr_assert_eq(run(1, 0, 0).rule, RULE_NONE);
+}
+
+Test(lag, a_limit_alone_decides_whether_any_facts_are_a_warning)
+{
+	static const enum lag_wait waits[] = { WAIT_NOTHING, WAIT_TRANSACTION, WAIT_STANDING, WAIT_MOVING };
+
+	for (unsigned bits = 0; bits < 1024; bits++) {
+		struct lag_facts f = { waits[bits & 3], HOUR_MS, bits & 4, (bits & 8) * HOUR_MS, (bits & 16) * HOUR_MS,
+				       bits & 32, (bits & 64) * HOUR_MS, (bits & 128) * HOUR_MS, bits & 256,
+				       WINDOW_MS, HOUR_MS, (bits & 512) * HOUR_MS };
+
+		cr_assert_eq(lag_decide(&f) == RULE_NONE, f.wait == WAIT_NOTHING);
+		f.limit_ms++;
+		cr_assert_eq(lag_decide(&f), RULE_NONE);
+		f.limit_ms = LAG_UNLIMITED;
+		cr_assert_eq(lag_decide(&f), RULE_NONE);
+	}
 }
 
 /* ---- a coordinator ---- */
@@ -735,13 +758,14 @@ Test(history, one_stuck_partition_is_named_to_those_who_may_see_its_topic)
 	heartbeat(GROUP, "billing-1", 0, "t");
 	commit(1, 39, "billing-1", 2);
 	for (int64_t end = 100; end <= 1400; end += 100) {
+		heartbeat(GROUP, "billing-1", 0, "t");
 		commit(0, end, "billing-1", 2);
 		run_round(end);
 	}
 	cr_assert_str_eq(t.problems, "group_stalled: 1 partition, with a lag of 1361");
 	cr_assert(report().topics->findings_n == 1 && report().topics->findings->record_offset == 39);
 	cr_assert_str_eq(report().topics->findings->message.p,
-			 "Partition 1 of t has been at offset 39 for 11 minutes; billing-1 on 10.0.0.7 holds it.");
+			 "Partition 1 of t has been at offset 39 for 4 minutes; billing-1 on 10.0.0.7 holds it.");
 	cr_assert(str_is(report().topics->partitions[0].status, "keeping_up"));
 	t.hides_topic = true;
 	cr_assert_eq(report().topics_n, 0);
@@ -766,7 +790,8 @@ static void load_with_notes(struct bytes notes)
 Test(history, notes_of_any_content_load_and_only_sound_ones_are_a_finding)
 {
 	struct group_notes_partition partition = { 1, LAG_NO_CONSUMER, LOSS_FAILED, 39, INT64_MAX, INT64_MIN, 0, 0, 0 };
-	struct group_notes_topic topic = { GROUP, t.topic, .partitions = &partition, .partitions_n = 1 };
+	int64_t usual_ms[] = { HOUR_MS, 0, HOUR_MS, 0 };	/* release 0.7.0 wrote these, and `service` */
+	struct group_notes_topic topic = { GROUP, t.topic, usual_ms, 4, &partition, 1, .service = 1 };
 	struct group_notes notes = { 1, &topic, 1 };
 	struct buf value;
 	struct rng rng;

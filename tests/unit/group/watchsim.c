@@ -160,6 +160,12 @@ static struct consumer_timeouts share_timeouts(struct group_port *port, struct s
 	return (struct consumer_timeouts){ SESSION_MS, TICK };
 }
 
+static int64_t find_limit_ms(struct group_port *port, struct str group)
+{
+	(void)port;
+	return sim.apps[str_is(group, sim.apps[1].group)].limit_ms;
+}
+
 static void ignore_reply(struct group_port *port, struct group_call *c, const void *response)
 {
 	(void)port, (void)c, (void)response;
@@ -391,7 +397,7 @@ static void join(struct sim_app *app, int member)
 
 	shard_join(world.shard, new_call(app, member), &(struct join_op){
 		.group = str_of(app->group), .member = m ? m->id : STR(""), .instance = STR_NULL,
-		.protocol_type = STR("consumer"), .session_ms = SESSION_MS, .rebalance_ms = app->poll_interval_ms,
+		.protocol_type = STR("consumer"), .session_ms = app->session_ms, .rebalance_ms = app->poll_interval_ms,
 		.protos = &protocol, .protos_n = 1 });
 	finish_writes();
 	if (!m)
@@ -637,7 +643,7 @@ void sim_tick(void)
 	run_timers();
 	keep_membership(&sim.apps[0]);
 	keep_membership(&sim.apps[1]);
-	if (sim.now % (WINDOW_MS / LAG_ROUNDS_IN_WINDOW) == 0)
+	if (sim.now % lag_round_ms(WINDOW_MS) == 0)
 		run_round(true);
 }
 
@@ -649,7 +655,7 @@ void sim_begin(uint64_t seed)
 	for (int i = 0; i < 2; i++) {
 		sim.apps[i] = (struct sim_app){ .group = i ? "second" : "first", .assignor = "range",
 						.partitions = PARTITIONS, .poll_interval_ms = 300000,
-						.prefetch = FETCH_RECORDS };
+						.prefetch = FETCH_RECORDS, .session_ms = SESSION_MS };
 		for (int p = 0; p < PARTITIONS; p++) {
 			sim.apps[i].at[p] = (struct sim_cursor){ .committed = -1, .owner = -1 };
 			sim.logs[i][p].open = -1;
@@ -659,8 +665,8 @@ void sim_begin(uint64_t seed)
 	world.port = (struct group_port){ .reply = ignore_reply, .fail = ignore_failure, .parked = ignore_parking,
 					  .topic_id = find_topic_id, .topic_by_name = find_topic,
 					  .topic_by_id = find_topic_by_id, .topics_version = topics_version,
-					  .share_timeouts = share_timeouts };
-	world.conf = (struct shard_conf){ .max_session_ms = SESSION_MS, .initial_delay_ms = 3000,
+					  .share_timeouts = share_timeouts, .delay_limit_ms = find_limit_ms };
+	world.conf = (struct shard_conf){ .max_session_ms = INT32_MAX, .initial_delay_ms = 3000,
 					  .new_member_ms = 300000, .max_size = INT32_MAX,
 					  .members_bytes_max = INT32_MAX, .retention_ms = 7 * DAY,
 					  .check_ms = 10 * MINUTE, .share.max_size = 200 };

@@ -50,6 +50,8 @@ struct sim_app {
 	int32_t poll_interval_ms;
 	int64_t prefetch;		/* records */
 	bool is_shared, is_memberless, reads_committed;
+	int32_t session_ms;
+	int64_t limit_ms;		/* delay.warning.ms */
 	int64_t commit_shift;		/* is added to what it commits */
 	struct sim_member members[MEMBERS_MAX];
 	struct sim_cursor at[PARTITIONS];

@@ -175,6 +175,11 @@ static void repeat_problems(struct group_health *h)
 
 /* ---- rounds ---- */
 
+static int64_t find_delay_limit_ms(struct group_port *port, struct str group)
+{
+	return image_group(process_of(port)->im, group).delay_warning_ms;
+}
+
 /* Returns whether the pass is complete. */
 static bool continue_pass(struct group_health *h)
 {
@@ -197,7 +202,7 @@ static bool continue_pass(struct group_health *h)
 
 static void begin_round(struct group_health *h)
 {
-	int64_t round_ms = h->watch.window_ms / LAG_ROUNDS_IN_WINDOW;
+	int64_t round_ms = lag_round_ms(h->watch.window_ms);
 
 	h->hurried_rounds -= h->hurried_rounds > 0;
 	h->round_due_ms = h->watch.now_ms + (h->hurried_rounds > 0 ? min(round_ms, HURRIED_ROUND_MS) : round_ms);
@@ -256,8 +261,9 @@ void group_health_init(struct gproc *p)
 	h->p = p;
 	lag_watch_init(&h->watch, conf_int(p->env->conf, "group.stall.warning.ms"), ~rng_next(&rng));
 	inquiry_init(&h->inquiry, p, &h->watch);
-	h->round_due_ms = now_ms(p) + h->watch.window_ms / LAG_ROUNDS_IN_WINDOW;
+	h->round_due_ms = now_ms(p) + lag_round_ms(h->watch.window_ms);
 	p->health = h;
+	p->port.delay_limit_ms = find_delay_limit_ms;
 	p->port.on_rebalance = on_rebalance;
 	p->port.on_stable = on_stable;
 }

@@ -176,6 +176,7 @@ void inquiry_ask_ends(struct inquiry *inquiry)
 		if (leader < 0)
 			continue;
 		set_retention(ends, &topic.conf);
+		ends->transaction_limit_ms = topic.conf.transaction_warning_ms;
 		logs[n++] = (struct led_log){ ends, topic.name, leader };
 	}
 	qsort(logs, n, sizeof *logs, compare_logs);

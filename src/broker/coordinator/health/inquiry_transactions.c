@@ -83,7 +83,7 @@ static bool needs_name(const struct lag_watch *watch, const struct log_ends *end
 {
 	if (!ends->wants_transaction || ends->stable >= ends->end || ends->transaction.id)
 		return false;
-	return watch->now_ms - ends->transaction.began_ms >= watch->window_ms / 4;
+	return watch->now_ms - ends->transaction.began_ms >= lag_grace_ms(watch->window_ms);
 }
 
 void inquiry_ask_transactions(struct inquiry *inquiry)
