@@ -10,11 +10,19 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }} has the problem {{ $labels.code }}. Run moldau health."
       - alert: MoldauWarning
-        expr: sum by (cluster, code) (moldau_problems{severity="warning"}) > 0
+        expr: >
+          sum by (cluster, code) (
+            moldau_problems{severity="warning"} unless on (cluster, broker, code) moldau_application_problems) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.cluster }} has the warning {{ $labels.code }}. Run moldau health."
+      # One for each group, client or topic, to be routed to its owner. The brokers have already waited.
+      - alert: MoldauApplicationWarning
+        expr: max by (cluster, code, consumergroup, client, topic) (max_over_time(moldau_application_problems[1m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ or $labels.consumergroup $labels.client $labels.topic "A further application" }} in {{ $labels.cluster }} has the warning {{ $labels.code }}. Run moldau health.'
       - alert: MoldauBrokerDown
         expr: up{job="moldau"} == 0
         for: 1m
@@ -115,6 +123,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "One in 100 produce requests to {{ $labels.cluster }} takes more than half a second."
+      # This counts records, and ignores a group's delay.warning.ms. Remove it once your groups have their limits.
       - alert: MoldauConsumerLagGrowing
         expr: >
           max by (cluster, consumergroup, topic) (kafka_consumergroup_lag_sum) > 10000

@@ -26,6 +26,25 @@ tests:
         exp_alerts:
           - exp_labels: {cluster: shop, code: volume_filling, severity: warning}
             exp_annotations: {summary: "shop has the warning volume_filling. Run moldau health."}
+  - name: each application has an alert of its own, and is no warning of the cluster
+    interval: 30s
+    input_series:
+      - {series: 'moldau_problems{cluster="shop", broker="1", code="group_stalled", severity="warning"}', values: 1x12 2x4}
+      - {series: 'moldau_application_problems{cluster="shop", broker="1", code="group_stalled"}', values: 0x17}
+      - {series: 'moldau_application_problems{cluster="shop", broker="1", code="group_stalled", consumergroup="old"}', values: 1x17}
+      - {series: 'moldau_application_problems{cluster="shop", broker="1", code="group_stalled", consumergroup="new"}', values: _x13 1x4}
+      - {series: 'moldau_application_problems{cluster="shop", broker="1", code="client_refused"}', values: 1x17}
+    alert_rule_test:
+      - {eval_time: 7m, alertname: MoldauWarning, exp_alerts: []}
+      - eval_time: 7m
+        alertname: MoldauApplicationWarning
+        exp_alerts:
+          - exp_labels: {cluster: shop, code: group_stalled, consumergroup: old, severity: warning}
+            exp_annotations: {summary: "old in shop has the warning group_stalled. Run moldau health."}
+          - exp_labels: {cluster: shop, code: group_stalled, consumergroup: new, severity: warning}
+            exp_annotations: {summary: "new in shop has the warning group_stalled. Run moldau health."}
+          - exp_labels: {cluster: shop, code: client_refused, severity: warning}
+            exp_annotations: {summary: "A further application in shop has the warning client_refused. Run moldau health."}
   - name: a broker that is healed at once alerts nobody; one that stays down does
     interval: 1m
     input_series:

@@ -106,10 +106,11 @@ json_t *health_to_json(const struct problem_list *list)
 	for (int32_t i = 0; i < list->n; i++) {
 		const listed_problem *p = &list->v[i];
 
-		json_array_append_new(details, json_pack("{s:s?, s:s?, s:s?, s:s?, s:o, s:o, s:o, s:s?, s:s?}",
+		json_array_append_new(details, json_pack("{s:s?, s:s?, s:s?, s:s?, s:o, s:o, s:o, s:s?, s:s?, s:s}",
 			"code", p->code.p, "severity", p->severity.p, "subject", p->subject.p, "name", p->name.p,
 			"number", integer_or_null(p->number), "reported_by", integer_or_null(p->reporter),
-			"since_ms", integer_or_null(p->since_ms), "message", p->message.p, "advice", p->advice.p));
+			"since_ms", integer_or_null(p->since_ms), "message", p->message.p, "advice", p->advice.p,
+			"scope", problem_is_of_application(p) ? "application" : "cluster"));
 	}
 	return details;
 }

@@ -54,6 +54,15 @@ static listed_problem describe_rest(const listed_problem *of, char message[TEXT_
 				 .message = str_of(message), .advice = STR("Only the first ones are named.") };
 }
 
+bool problem_is_of_application(const listed_problem *problem)
+{
+	if (str_is(problem->subject, problem_subject_name(SUBJECT_GROUP)) ||
+	    str_is(problem->subject, problem_subject_name(SUBJECT_CLIENT)))
+		return true;
+	return str_is(problem->code, problem_types[PROBLEM_TRANSACTION_STUCK].code) ||
+	       str_is(problem->code, problem_types[PROBLEM_CLIENT_ON_KEPT_TOPIC].code);
+}
+
 /* A code of a newer release comes after the others. */
 static int rank_entry(const listed_problem *entry)
 {
@@ -61,7 +70,9 @@ static int rank_entry(const listed_problem *entry)
 
 	while (row < PROBLEMS_N && !str_is(entry->code, problem_types[row].code))
 		row++;
-	return problem_is_error(entry) ? row : PROBLEMS_N + 1 + row;
+	if (problem_is_error(entry))
+		return row;
+	return (problem_is_of_application(entry) ? 2 : 1) * (PROBLEMS_N + 1) + row;
 }
 
 static void insert_entry(struct problem_list *list, listed_problem entry)

@@ -1,8 +1,9 @@
 /*
  * problem_list.h - a list of problems in the form in which they are sent and shown.
  *
- * Errors come before warnings, and otherwise the order is that of proto/problems.def. A problem that several
- * nodes report in the same words is listed once, and so is one that any node would see.
+ * Errors come first, then the cluster's warnings, then those about applications. Otherwise the order is that of
+ * proto/problems.def. A problem that several nodes report in the same words is listed once, and so is one that any node
+ * would see.
  * After PROBLEMS_LISTED_MAX subjects of a code, one more entry stands for the rest.
  */
 #ifndef WIRE_PROBLEM_LIST_H
@@ -40,6 +41,9 @@ listed_problem *problem_list_find(const struct problem_list *list, const listed_
 void problem_list_encode(const struct problem_list *list, size_t bytes_max, struct buf *ret);
 /* Merges what problem_list_encode() made. Anything else is ignored. */
 void problem_list_decode(struct problem_list *list, struct bytes encoded);
+
+/* Whether an application's owner has to act, and not the cluster's. The console's cluster.js has the same rule. */
+bool problem_is_of_application(const listed_problem *problem);
 
 static inline bool problem_is_error(const listed_problem *problem)
 {

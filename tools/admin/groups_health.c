@@ -5,6 +5,7 @@
 #include "base/utf8.h"
 #include "group/health/wording.h"
 #include "groups.h"
+#include "meta/group_config.h"
 #include "wire/health_gen.h"
 
 #define REBALANCES_SHOWN 10
@@ -24,6 +25,15 @@ static json_t *number_or_null(int64_t number)
 	return number < 0 ? json_null() : json_integer(number);
 }
 
+static json_t *limit_to_json(const struct describe_group_health_response_finding *f)
+{
+	if (f->limit_ms < 0)
+		return json_null();
+	return json_pack("{ss ss sI}", "resource", f->is_topic_limit ? "topic" : "group",
+			 "name", f->is_topic_limit ? "transaction.warning.ms" : GROUP_CONFIG_DELAY,
+			 "value", (json_int_t)f->limit_ms);
+}
+
 static void add_findings(json_t *all, struct str topic, const struct describe_group_health_response_finding *findings,
 			 int32_t n)
 {
@@ -31,11 +41,11 @@ static void add_findings(json_t *all, struct str topic, const struct describe_gr
 		const struct describe_group_health_response_finding *f = &findings[i];
 		json_t *id = f->transactional_ids_n > 0 ? text_to_json(*f->transactional_ids) : json_null();
 
-		json_array_append_new(all, json_pack("{so sb so so so so so so sb}", "code", text_to_json(f->code),
+		json_array_append_new(all, json_pack("{so sb so so so so so so sb so}", "code", text_to_json(f->code),
 			"is_warning", f->is_warning, "message", text_to_json(f->message),
 			"advice", text_to_json(f->advice), "topic", topic.len < 0 ? json_null() : text_to_json(topic),
 			"partition", number_or_null(f->partition), "record_offset", number_or_null(f->record_offset),
-			"transactional_id", id, "may_skip", f->may_skip));
+			"transactional_id", id, "may_skip", f->may_skip, "suggested_limit", limit_to_json(f)));
 	}
 }
 
@@ -197,6 +207,26 @@ static void print_steps(const struct cli *c, const char *group, const json_t *fi
 	mem_free(word);
 }
 
+bool groups_print_limit(const struct cli *c, const char *group, const json_t *finding)
+{
+	const json_t *limit = json_object_get(finding, "suggested_limit");
+	const char *resource = text_of(limit, "resource");
+
+	if (!resource)
+		return false;
+	const char *name = strcmp(resource, "topic") == 0 ? text_of(finding, "topic") : group;
+
+	if (!name)
+		return false;
+	char *word = quote_word(name), *destination = quote_destination(c);
+
+	printable_line(stdout, "  If this is normal:  moldau configs set --%s %s %s=%lld%s", resource, word,
+		       text_of(limit, "name"), number_of(limit, "value"), destination);
+	mem_free(destination);
+	mem_free(word);
+	return true;
+}
+
 void groups_print_finding(const char *prefix, const json_t *finding)
 {
 	const char *id = text_of(finding, "transactional_id");
@@ -220,6 +250,7 @@ void groups_print_findings(const struct cli *c, const json_t *group)
 		printable_line(stdout, "  %s", text_of(finding, "advice"));
 		if (json_is_integer(json_object_get(finding, "record_offset")) && text_of(finding, "topic"))
 			print_steps(c, name, finding);
+		groups_print_limit(c, name, finding);
 		putchar('\n');
 	}
 }

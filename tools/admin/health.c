@@ -257,7 +257,7 @@ static json_t *messages_to_json(const struct problem_list *list, bool errors)
 	return messages;
 }
 
-static void print_problem(const listed_problem *p, const json_t *findings)
+static void print_problem(const struct cli *c, const listed_problem *p, const json_t *findings)
 {
 	time_t seconds = (time_t)(p->since_ms / 1000);
 	char since[64] = "";
@@ -269,6 +269,22 @@ static void print_problem(const listed_problem *p, const json_t *findings)
 	for (size_t i = 0; i < json_array_size(findings); i++)
 		groups_print_finding("  ", json_array_get(findings, i));
 	printable_line(stdout, "  %.*s (%.*s%s)", p->advice.len, p->advice.p, p->code.len, p->code.p, since);
+	for (size_t i = 0; i < json_array_size(findings); i++)
+		if (groups_print_limit(c, p->name.p, json_array_get(findings, i)))
+			break;
+}
+
+static void print_problems(const struct cli *c, const struct report *r, bool of_applications)
+{
+	const char *heading = of_applications ? "\nApplications\n" : "\n";
+
+	for (int32_t i = 0; i < r->problems.n; i++) {
+		if (problem_is_of_application(&r->problems.v[i]) != of_applications)
+			continue;
+		fputs(heading, stdout);
+		heading = "";
+		print_problem(c, &r->problems.v[i], json_array_get(r->findings, (size_t)i));
+	}
 }
 
 static const char *name_state(const struct report *r)
@@ -341,10 +357,8 @@ static void print_report(const struct cli *c, const struct survey *s, const stru
 	else
 		printf("quorum      %d of %d alive, led by node %d\n", r->voters_alive, r->voters, r->quorum_leader);
 	print_partitions(s, r);
-	if (list->n > 0)
-		putchar('\n');
-	for (int32_t i = 0; i < list->n; i++)
-		print_problem(&list->v[i], json_array_get(r->findings, (size_t)i));
+	print_problems(c, r, false);
+	print_problems(c, r, true);
 }
 
 static int check_health(struct kc *k, const struct cli *c, const struct survey *s)

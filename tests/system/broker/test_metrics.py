@@ -17,6 +17,7 @@ from cluster import BUILD, wait_for
 from control_plane import ControlPlane
 from isolated import isolated
 from logins import librdkafka
+from replicated import ReplicatedCluster
 
 EXAMPLES = Path(__file__).parents[3] / "examples/monitoring"
 PROGRAMS = Path(BUILD).absolute() / "prometheus/usr/bin"
@@ -181,3 +182,39 @@ def test_prometheus_discovers_brokers_and_every_shipped_query_finds_its_series()
             'ALERTS{alertname="MoldauProblem", alertstate="firing", cluster="shop", code="quorum_node_down"}'), 90)
         server.terminate()
         server.wait(60)
+
+
+@isolated
+def test_prometheus_alerts_once_for_each_application():
+    cluster = ReplicatedCluster(brokers=1, settings={"group.stall.warning.ms": 1000})
+    cluster.start()
+    broker = cluster.brokers[1]
+    cluster.create_topic("t")
+    cluster.moldau("produce", "t", stdin="x\n" * 10)
+    Path("alerts.yml").write_text(re.sub(r"for: \w+", "for: 0s", (EXAMPLES / "alerts.yml").read_text()))
+    Path("prometheus.yml").write_text(json.dumps({
+        "global": {"scrape_interval": "1s", "evaluation_interval": "1s"}, "rule_files": ["alerts.yml"],
+        "scrape_configs": [{"job_name": "moldau", "static_configs": [
+            {"targets": [f"{broker.host}:{broker.metrics_port}"], "labels": {"cluster": "shop", "broker": "1"}}]}]}))
+    server = subprocess.Popen([PROGRAMS / "prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=tsdb",
+                               "--web.listen-address=127.0.0.1:9090", "--log.level=warn"])
+
+    def exceed_limit(group):
+        commit(cluster.bootstrap, group, "t", {0: 1})
+        cluster.moldau("configs", "set", "--group", group, "delay.warning.ms=1000")
+
+    def alerts():
+        firing = evaluate('ALERTS{alertname="MoldauApplicationWarning", code="group_stalled", alertstate="firing"}')
+        return {alert["metric"].get("consumergroup") for alert in firing}
+    exceed_limit("first")
+    wait_for("its alert", lambda: alerts() == {"first"}, 90)
+    exceed_limit(ODD_GROUP)
+    wait_for("a second alert", lambda: alerts() == {"first", ODD_GROUP}, 90)
+    for number in range(10):
+        exceed_limit(f"more-{number}")
+    wait_for("one alert for the rest", lambda: None in alerts(), 90)
+    assert len(series(cluster, 'moldau_application_problems{code="group_stalled"')) <= 9
+    assert not evaluate('ALERTS{alertname="MoldauWarning", code="group_stalled"}')
+    server.terminate()
+    server.wait(60)
+    cluster.finish()

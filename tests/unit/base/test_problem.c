@@ -78,3 +78,23 @@ Test(problem, a_list_survives_its_encoding_and_has_each_problem_once)
 	cr_assert_str_eq(list.v[0].name.p, "caf\xc3\xa9?{name}??");
 	buf_release(&encoded);
 }
+
+Test(problem, an_event_keeps_happening_after_three_times_over_a_minute)
+{
+	struct problem_recurrence r = { 0 };
+
+	for (uint64_t ms = 0; ms < 100; ms++)
+		cr_assert_eq(problem_recur(&r, ms, PROBLEM_PAUSE_MS, 600000), 0);
+	cr_assert_eq(problem_recur(&r, 70000, PROBLEM_PAUSE_MS, 600000), 0);
+	cr_assert_eq(problem_recur(&r, 80000, PROBLEM_PAUSE_MS, 600000), 140000);
+	for (uint64_t ms = 1000000; ms <= 1060000; ms += 500)
+		cr_assert_eq(problem_recur(&r, ms, PROBLEM_PAUSE_MS, 600000), ms < 1060000 ? 0 : 60000);
+}
+
+Test(problem, the_warnings_of_the_cluster_come_before_those_of_applications)
+{
+	report(PROBLEM_GROUP_STALLED, "g", -1, NULL, 1);
+	report(PROBLEM_MIRROR_FAILING, "m", -1, NULL, 1);
+	read_board(1);
+	cr_assert(!problem_is_of_application(&list.v[0]) && problem_is_of_application(&list.v[1]));
+}

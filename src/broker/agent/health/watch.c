@@ -129,6 +129,47 @@ static void render_code(struct buf *page, const struct problem_list *list, struc
 	prometheus_end(page, n);
 }
 
+static const char *label_of(enum problem_subject subject)
+{
+	if (subject == SUBJECT_GROUP)
+		return "consumergroup";
+	return subject == SUBJECT_CLIENT ? "client" : "topic";
+}
+
+/* Prometheus takes a series only once, and a topic's partitions or a client's causes have the same name. */
+static bool repeats_name(const struct problem_list *list, int32_t at)
+{
+	for (int32_t i = 0; i < at; i++)
+		if (str_eq(list->v[i].code, list->v[at].code) && str_eq(list->v[i].name, list->v[at].name))
+			return true;
+	return false;
+}
+
+/* The series without a name is always there, so that an alert can tell the codes of applications from the others. */
+static void render_applications(struct buf *page, const struct problem_list *list, const struct problem_type *type)
+{
+	listed_problem kind = { .code = str_of(type->code), .subject = str_of(problem_subject_name(type->subject)) };
+	bool has_unnamed = false;
+
+	if (!problem_is_of_application(&kind))
+		return;
+	for (int32_t i = 0; i < list->n; i++) {
+		if (!str_eq(list->v[i].code, kind.code) || repeats_name(list, i))
+			continue;
+		if (list->v[i].name.len <= 0) {
+			has_unnamed = true;
+			continue;
+		}
+		prometheus_begin(page, metric_name(METRIC_APPLICATION_PROBLEMS));
+		prometheus_label(page, "code", kind.code);
+		prometheus_label(page, label_of(type->subject), list->v[i].name);
+		prometheus_end(page, 1);
+	}
+	prometheus_begin(page, metric_name(METRIC_APPLICATION_PROBLEMS));
+	prometheus_label(page, "code", kind.code);
+	prometheus_end(page, has_unnamed);
+}
+
 static void render_when_ready(struct loop_timer *timer)
 {
 	struct rendering r = *(struct rendering *)timer->user;
@@ -142,6 +183,9 @@ static void render_when_ready(struct loop_timer *timer)
 	prometheus_describe(r.page, METRIC_PROBLEMS);
 	for (const struct problem_type *type = problem_types; type < problem_types + PROBLEMS_N; type++)
 		render_code(r.page, &list, str_of(type->code), str_of(problem_severity_name(type->severity)));
+	prometheus_describe(r.page, METRIC_APPLICATION_PROBLEMS);
+	for (const struct problem_type *type = problem_types; type < problem_types + PROBLEMS_N; type++)
+		render_applications(r.page, &list, type);
 	problem_list_release(&list);
 	quorum_inquiry_free(r.inquiry);
 	r.agent->env->loop->calls->timer_stop(r.agent->env->loop, timer);	/* frees what timer_set() allocated */
