@@ -16,6 +16,7 @@
 #include "control/console/traffic.h"
 #include "control/console/wire_json.h"
 #include "control/store/record.h"
+#include "meta/group_config.h"
 #include "wire/kafka_api.h"
 #include "wire/health_gen.h"
 #include "wire/mirror_gen.h"
@@ -100,6 +101,9 @@ static const struct call_type call_types[] = {
 	  .fixed = NULL },
 	{ WRITES("IncrementalAlterConfigs", INCREMENTAL_ALTER_CONFIGS, 1),
 	  { TOPIC("AlterTopicDynamicConfiguration", "resources.resource_name") },
+	  .fixed = NULL },
+	{ WRITES("SetGroupLimit", INCREMENTAL_ALTER_CONFIGS, 1),
+	  { GROUP("AlterGroupDynamicConfiguration", "resources.resource_name") },
 	  .fixed = NULL },
 	{ READS("ListGroups", LIST_GROUPS, 5), .shows = GROUP("DescribeGroup", "groups.group_id") },
 	{ READS("DescribeGroups", DESCRIBE_GROUPS, 5), { GROUP("DescribeGroup", "groups") }, .fixed = NULL },
@@ -339,6 +343,15 @@ static int resource_type_of(const struct call_type *type)
 	return CONFIG_RESOURCE_TOPIC;
 }
 
+/* Another setting, such as a dead-letter topic, would be checked against the console's own permissions. */
+static void name_group_limit(json_t *resource)
+{
+	json_t *configs = json_object_get(resource, "configs");
+
+	for (size_t i = 0; i < json_array_size(configs); i++)
+		json_object_set_new(json_array_get(configs, i), "name", json_string(GROUP_CONFIG_DELAY));
+}
+
 static void set_fixed_members(const struct call_type *type, json_t *request)
 {
 	json_t *resources = json_object_get(request, "resources");
@@ -348,6 +361,10 @@ static void set_fixed_members(const struct call_type *type, json_t *request)
 	for (size_t i = 0; i < json_array_size(resources); i++)
 		json_object_set_new(json_array_get(resources, i), "resource_type",
 				    json_integer(resource_type_of(type)));
+	if (type->key != KAFKA_INCREMENTAL_ALTER_CONFIGS || resource_type_of(type) != CONFIG_RESOURCE_GROUP)
+		return;
+	for (size_t i = 0; i < json_array_size(resources); i++)
+		name_group_limit(json_array_get(resources, i));
 }
 
 /* A take-back moves the present records to that name, where others may be allowed to read them. */

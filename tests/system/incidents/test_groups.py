@@ -312,6 +312,24 @@ def test_the_policy_of_a_key_applies_to_findings_in_the_console():
 
 
 @isolated
+def test_the_console_sets_no_setting_of_a_group_but_its_limit():
+    with ControlPlane(dev=True) as plane:
+        def set_with(action, name):
+            statement = {"Effect": "Allow", "Action": ["kafka-cluster:Connect", f"kafka-cluster:{action}"],
+                         "Resource": "*"}
+            key, page = plane.create_key(action, [statement]), Page()
+            assert page.sign_in(accessKeyId=key["accessKeyId"], secretAccessKey=key["secretAccessKey"]) == 200
+            return page.kafka("SetGroupLimit", {"resources": [
+                {"resource_name": "g", "configs": [{"name": name, "config_operation": 0, "value": "50000"}]}]})
+
+        wait_for("the broker", lambda: plane.run(f"{BUILD}/moldau", "health").returncode == 0)
+        assert set_with("AlterTopicDynamicConfiguration", "delay.warning.ms") == 403
+        assert set_with("AlterGroupDynamicConfiguration", "errors.deadletterqueue.topic.name") == 200
+        shown = plane.run(f"{BUILD}/moldau", "configs", "describe", "--group", "g").stdout
+        assert re.findall(r"(\S+) +50000", shown) == ["delay.warning.ms"]
+
+
+@isolated
 def test_the_console_shows_each_incident_within_three_clicks():
     options = [word for name, value in BROKER_SETTINGS.items() for word in ("--set", f"{name}={value}")]
     with ControlPlane(*options, dev=True) as plane, Browser(plane) as browser:
@@ -345,6 +363,19 @@ def test_the_console_shows_each_incident_within_three_clicks():
             assert {row[0]: row[1] for row in browser.rows() if row[0] in healthy} == {
                 "search": "Stable", "audit": "Stable", "nightly": "Empty"}
             save_screenshot("groups")
+
+            browser.open("/")
+            browser.click("moldau dev")
+            browser.see("group analytics", ".applications")
+            save_screenshot("applications")
+            for group, setting in ("analytics", "delay.warning.ms"), ("ledger", "transaction.warning.ms"):
+                open_finding(group)
+                browser.click("This is normal…")
+                browser.see("The default rules apply.", "dialog")
+                save_screenshot("limit")
+                browser.click("Save")
+                browser.see(f"Saved {setting}.")
+                wait_for("the finding has gone", lambda: not browser.texts(".finding"))
 
             open_finding("billing")
             browser.click("Show the record")

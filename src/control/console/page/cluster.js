@@ -60,14 +60,21 @@ export const notFoundPage = (what) => [
 const isFailing = ({ state, stateInfo }) =>
   state === 'FAILED' || ['PARTITIONS_OFFLINE', 'RESTORE_FAILED'].includes(stateInfo?.code);
 
+/** As problem_is_of_application() decides it. */
+const isOfApplication = ({ subject = '', code }) =>
+  ['group', 'client'].includes(subject) || ['transaction_stuck', 'client_on_kept_topic'].includes(code);
+
 /** The list of `moldau health`, after what the control plane has to say. @param {Cluster} cluster */
 function problemsView(cluster) {
   const { clusterArn, clusterName, stateInfo } = cluster;
   const asked = !clusterArn && problemsQuery(clusterName);
   const problems = (asked ? asked.data : cluster.moldauProblems) ?? [];
   const isListed = problems.some(({ message }) => stateInfo?.message.includes(message));
-  const subjectLink = (subject, name) =>
-    subject === 'group' && name && ['. ', link(groupHref(clusterName, name), 'See why')];
+  const applications = problems.filter(isOfApplication);
+  const subjectLink = (subject, name) => {
+    if (subject === 'client') return ['. ', link(`${clusterHref(cluster)}/traffic`, 'See why')];
+    return subject === 'group' && name && ['. ', link(groupHref(clusterName, name), 'See why')];
+  };
   const entry = ({ code, message, advice, subject, name }) =>
     m('li', { 'data-problem': code }, message, subjectLink(subject, name), m('.subtitle', `${advice} (${code})`));
   const group = (tone, own) => own.length > 0 && notice(tone, m('ul.problems', own.map(entry)));
@@ -79,8 +86,10 @@ function problemsView(cluster) {
     ),
     group(
       'busy',
-      problems.filter(({ severity }) => severity === 'warning'),
+      problems.filter((problem) => problem.severity === 'warning' && !isOfApplication(problem)),
     ),
+    applications.length > 0 &&
+      notice('busy', m('.applications', m('strong', 'Applications'), m('ul.problems', applications.map(entry)))),
   ];
 }
 

@@ -2,14 +2,17 @@
 
 import { url } from './api.js';
 import { count, duration, NONE, number, sentence } from './format.js';
-import { openDialog } from './forms.js';
-import { commitOffsets, groupBy, partitionKey, send } from './kafka.js';
+import { field, numberInput, openDialog } from './forms.js';
+import { call, commitOffsets, groupBy, partitionKey, send } from './kafka.js';
 import { loadRecord } from './reader.js';
 import { preview } from './records.js';
 import { query } from './state.js';
 import { badge, button, card, facts, link, loaded, notice, relativeTime, table } from './ui.js';
 
 const PREVIEW_BYTES = 512;
+const GROUP_LIMIT = 'delay.warning.ms';
+const OPERATION_SET = 0;
+const OPERATION_DELETE = 1;
 const STATUS_TONES = { keeping_up: 'good', catching_up: 'good', stuck: 'bad', blocked: 'bad', falling_behind: 'busy' };
 const FINDING_TITLES = {
   group_stalled: 'Stuck',
@@ -116,6 +119,44 @@ function recordActions(cluster, currentGroup, finding) {
   );
 }
 
+function explainLimit(ms) {
+  if (ms > 0) return duration(ms);
+  return ms < 0 ? 'No delay is a warning.' : 'The default rules apply.';
+}
+
+/** `name` is that of a group, or with `isOfTopic` of a topic. */
+export function openLimitDialog(cluster, name, suggestedMs = 7200000, isOfTopic = false) {
+  const setting = isOfTopic ? 'transaction.warning.ms' : GROUP_LIMIT;
+  const resources = [{ resource_name: name, configuration_keys: [setting] }];
+  const load = () => call(cluster, isOfTopic ? 'DescribeConfigs' : 'DescribeGroupConfigs', { resources });
+  const subject = isOfTopic ? `a transaction may stay open in ${name}` : 'a record may wait for this group';
+  const values = { limit: String(suggestedMs) };
+  openDialog({
+    title: 'Limit for warnings',
+    action: 'Save',
+    body: () => [
+      m('p', `Choose how long ${subject} before that is a warning. 0 removes the limit.`),
+      loaded(query(['limit', cluster, setting, name], load), ({ results }) =>
+        facts([['Now', explainLimit(Number(results[0].configs[0]?.value))]]),
+      ),
+      field(setting, numberInput(values, 'limit', { min: isOfTopic ? 0 : -1 }), explainLimit(Number(values.limit))),
+    ],
+    submit: async () => {
+      const operation = Number(values.limit) === 0 ? OPERATION_DELETE : OPERATION_SET;
+      const configs = [{ name: setting, config_operation: operation, value: values.limit }];
+      await call(cluster, isOfTopic ? 'IncrementalAlterConfigs' : 'SetGroupLimit', {
+        resources: [{ resource_name: name, configs }],
+      });
+      return `Saved ${setting}.`;
+    },
+  });
+}
+
+function limitAction(cluster, currentGroup, { topic, limit_ms: ms, is_topic_limit: isOfTopic }) {
+  const open = () => openLimitDialog(cluster, isOfTopic ? topic : currentGroup().id, ms, isOfTopic);
+  return m('.actions', button('This is normal…', open, { class: 'small' }));
+}
+
 export const findingsView = (cluster, health, currentGroup) =>
   health.findings.map((finding) =>
     notice(
@@ -130,6 +171,7 @@ export const findingsView = (cluster, health, currentGroup) =>
         ),
         m('.subtitle', finding.advice),
         finding.record_offset >= 0 && recordActions(cluster, currentGroup, finding),
+        finding.limit_ms > 0 && limitAction(cluster, currentGroup, finding),
       ),
     ),
   );

@@ -2,7 +2,7 @@
 
 import { url } from './api.js';
 import { lagChartView } from './charts.js';
-import { findingBadges, findingsView, loadHealth, rebalancesCard, statusColumns } from './findings.js';
+import { findingBadges, findingsView, loadHealth, openLimitDialog, rebalancesCard, statusColumns } from './findings.js';
 import { count, NONE, number, sum } from './format.js';
 import { confirmDeletion, field, input, numberInput, openDialog, select } from './forms.js';
 import {
@@ -224,6 +224,7 @@ function groupActions(cluster, group) {
       class: 'danger',
       ...inUse,
     }),
+    button('Delay limit', () => openLimitDialog(cluster, group.id)),
     group.topics.length > 0 &&
       !isShareGroup(group) &&
       button('Reset offsets', () => openResetDialog(cluster, group), inUse),
