@@ -1,4 +1,5 @@
 """Facts about applications are warnings under their own heading, and the printed limit ends those about delay."""
+import itertools
 import json
 import re
 import shlex
@@ -94,6 +95,19 @@ def test_a_producer_is_named_while_its_records_keep_being_refused(replicated):
     assert wait_for("the warning", lambda: send(always), 90) == ["client always keeps being refused: MESSAGE_TOO_LARGE"]
     assert cluster.brokers[1].metrics()['moldau_application_problems{code="client_refused",client="always"}'] == 1
     health.wait_until_gone(cluster, "client_refused")
+
+
+def test_producers_that_are_numbered_as_in_java_are_named_by_their_address(replicated):
+    cluster = start_cluster(replicated, 1000)
+    cluster.create_topic("small", configs={"max.message.bytes": 1000})
+    settings, numbers = Applications(cluster.bootstrap).settings, itertools.count(1)
+
+    def send():
+        producer = Producer({**settings, "client.id": f"producer-{next(numbers)}"})
+        producer.produce("small", bytes(5000))
+        assert producer.flush(90) == 0
+        return [p["name"] for p in health.report(cluster)["details"] if p["code"] == "client_refused"]
+    assert wait_for("the warning", send, 90) == ["127.0.0.1"]
 
 
 def test_a_consumer_that_skips_deleted_records_is_named(replicated):

@@ -22,9 +22,35 @@ static struct str name_client(const struct ledger_who *who)
 	return who->client_id.len > 0 ? ledger_name_str(&who->client_id) : str_of(who->address);
 }
 
+static bool has_default_java_id(const struct ledger_refusal *refusal)
+{
+	struct str id = ledger_name_str(&refusal->who.client_id);
+	int64_t number;
+
+	return str_skip_prefix(&id, "producer-") && conf_parse_int(id, &number);
+}
+
+/* An application that opens a new Java producer after each error has another client id each time. */
+static bool continue_earlier_producer(const struct ledger *l, struct ledger_refusal *kept)
+{
+	if (kept->recurrence.times > 0 || !has_default_java_id(kept))
+		return false;
+	for (uint32_t i = 0; i < l->refusals_n; i++) {
+		const struct ledger_refusal *other = l->refusals[i];
+
+		if (other->recurrence.last_ms <= kept->recurrence.last_ms || !has_default_java_id(other))
+			continue;
+		if (strcmp(other->who.address, kept->who.address) == 0 && strcmp(other->message, kept->message) == 0)
+			kept->recurrence = other->recurrence;
+	}
+	return kept->recurrence.times > 0;
+}
+
 static void count_refusal(struct worker *w, struct ledger_refusal *kept, struct str name, const char *cause,
 			  uint32_t pause_ms)
 {
+	if (continue_earlier_producer(w->ledger, kept))
+		name = str_of(kept->who.address);
 	uint32_t hold_ms = problem_recur(&kept->recurrence, worker_now_us(w) / 1000, pause_ms, window_ms(w));
 
 	if (hold_ms > 0)
