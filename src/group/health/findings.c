@@ -100,6 +100,16 @@ struct str group_obstacle(const struct group *g, const struct lag_watch *watch)
 	return streams_obstacle(g, watch->now_ms, watch->window_ms / LAG_ROUNDS_IN_WINDOW);
 }
 
+static bool is_within_limit(const struct group *g)
+{
+	int64_t limit_ms = group_delay_limit_ms(g);
+
+	if (limit_ms <= 0)
+		return limit_ms == LAG_UNLIMITED;
+	/* Nobody knows the delay of a consumer that crashes before its first commit. */
+	return g->topics.n > 0 && !(g->observations && g->observations->has_warning);
+}
+
 struct rebalance_churn group_churn(const struct group *g, const struct lag_watch *watch)
 {
 	const struct observations *seen = g->observations;
@@ -108,7 +118,7 @@ struct rebalance_churn group_churn(const struct group *g, const struct lag_watch
 	if (g->topics.n == 0 && seen && seen->has_not_fetched && !seen->has_fetched)
 		return (struct rebalance_churn){ .rounds = 0 };
 	/* An autoscaler may kill its consumers all day. Within the group's limit, that does no harm. */
-	if (group_delay_limit_ms(g) != LAG_NO_LIMIT && !(seen && seen->has_warning))
+	if (is_within_limit(g))
 		return (struct rebalance_churn){ .rounds = 0 };
 	return rebalances_judge(g, watch->now_ms, watch->window_ms);
 }
@@ -441,9 +451,13 @@ static reported_partition report_partition(const struct position *position, cons
 	};
 }
 
-static bool has_moved_recently(const struct positions *all)
+/* Whether the group commits its other partitions after fewer records than wait in this one. */
+static bool is_outrun(const struct positions *all, const struct tally *stuck)
 {
 	if (!all->observed || all->observed->moved_ms == 0)
+		return false;
+	/* A sink that commits after so many records only waits for more of them in a quiet partition. */
+	if ((uint64_t)stuck->verdict.lag / 2 <= all->observed->moved_by)
 		return false;
 	return all->watch->now_ms - all->observed->moved_ms <= lag_recent_ms(all->watch->window_ms);
 }
@@ -452,7 +466,6 @@ static reported_topic report_topic(struct reporter *r, struct positions *all)
 {
 	struct tally tallies[TOPIC_FINDINGS] = { 0 };
 	reported_topic topic = { .name = all->topic.name };
-	bool others_keep_up = true;	/* those of a sink wait too, each until its file is full */
 	struct position position;
 
 	if (r->with_details)
@@ -460,12 +473,11 @@ static reported_topic report_topic(struct reporter *r, struct positions *all)
 	while (positions_next(all, &position)) {
 		struct lag_verdict verdict = judge_position(&position, tallies);
 
-		others_keep_up &= verdict.status == LAG_STUCK || verdict.lag_ms <= lag_recent_ms(all->watch->window_ms);
 		if (topic.partitions && topic.partitions_n < all->topic.partitions)
 			topic.partitions[topic.partitions_n++] = report_partition(&position, &verdict);
 	}
 	tallies[FINDING_STUCK].points_to_record =
-		points_to_record(&tallies[FINDING_STUCK], has_moved_recently(all) && others_keep_up);
+		points_to_record(&tallies[FINDING_STUCK], is_outrun(all, &tallies[FINDING_STUCK]));
 	for (enum group_finding kind = 0; kind < TOPIC_FINDINGS; kind++) {
 		if (tallies[kind].partitions == 0)
 			continue;

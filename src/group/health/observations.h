@@ -30,6 +30,7 @@ struct observed_topic {
 	int32_t first_partitions;	/* how many it had when it was first observed */
 	uint64_t offsets_sum;		/* shows whether an offset has moved */
 	int64_t moved_ms;		/* the last round in which one had; 0: none */
+	uint64_t moved_by;		/* in that round, all together */
 	bool has_offsets_sum;		/* not before the first pass, as when it is from the notes */
 	/* Of the last pass: */
 	bool has_failed;		/* the group's last member has. This outlasts the history of rebalances. */

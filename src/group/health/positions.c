@@ -288,6 +288,12 @@ static void find_outside_reader(struct position *position)
 			in->reader = choose_later(in->reader, &position->ends->readers[i]);
 }
 
+/* Its consumers have never been members. */
+static bool chooses_partitions(const struct group *g)
+{
+	return !g->share && !g->consumer && !g->streams && g->protocol_type.len <= 0;
+}
+
 static bool is_added(const struct positions *all, int32_t partition)
 {
 	return all->observed && partition >= all->observed->first_partitions;
@@ -312,7 +318,7 @@ static void find_consumer(struct positions *all, struct position *position)
 		return;
 	if (position->owner)
 		find_reader(position);
-	else if (!in->is_shared && !all->g->consumer && !all->g->streams && all->g->protocol_type.len <= 0)
+	else if (chooses_partitions(all->g))
 		find_outside_reader(position);
 }
 
@@ -329,7 +335,7 @@ static void find_departures(const struct positions *all, struct position *positi
 		return;
 	in->ending = rebalances_find_ending(g);
 	if (!g->history.latest) {
-		in->ending.has_failed = all->observed->has_failed;
+		in->ending.has_failed = all->observed && all->observed->has_failed;
 		in->ending.heard_ms = position->observed->progress.held_ms;
 	}
 }
@@ -389,6 +395,7 @@ static void describe(struct positions *all, int32_t partition, int64_t offset, i
 		.committed_ms = committed_ms,
 		.is_uncommitted = offset < 0,
 		.is_shared = g->share != NULL,
+		.commit_age_ms = committed_ms > 0 ? all->watch->wall_ms - committed_ms : 0,
 		.had_commit = all->observed && all->observed->is_still,
 		.rebalanced_ms = find_rebalanced_ms(all),
 		.commits_in_topic = all->commits_in_topic,
@@ -402,6 +409,9 @@ static void describe(struct positions *all, int32_t partition, int64_t offset, i
 	find_departures(all, ret);
 	if (offset >= 0)
 		return;
+	/* Its limit is not for the partitions that a job was never meant to read. */
+	if (chooses_partitions(g) && !ret->input.is_unassigned)
+		ret->input.limit_ms = LAG_UNLIMITED;
 	ret->is_blind = !all->offsets && (!ret->observed || ret->observed->progress.fetched < 0);
 	ret->input.offset = assume_offset(all, ret);
 }
@@ -434,7 +444,7 @@ bool positions_next(struct positions *all, struct position *ret)
 {
 	if (all->g->share)
 		return next_share_position(all, ret);
-	bool has_uncommitted = all->is_read || (all->observed && all->observed->has_uncommitted);
+	bool has_uncommitted = all->is_read || all->limit_ms > 0 || (all->observed && all->observed->has_uncommitted);
 
 	while (all->next_offset && !is_judged(all, all->next_offset))
 		advance_offset(all);

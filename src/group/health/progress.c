@@ -321,9 +321,13 @@ static struct lag_facts collect_facts(const struct lag_progress *p, const struct
 		.transaction_limit_ms = in->ends->transaction_limit_ms,
 	};
 
-	/* The age is an estimate, which must not exceed the limit before the group has even been behind for so long. */
-	if (!is_age_bound)
-		facts.waited_ms = min(facts.waited_ms, in->now_ms - p->behind_ms + unnoticed_ms(in));
+	int64_t behind_for_ms = in->now_ms - p->behind_ms + unnoticed_ms(in);
+
+	/* A new coordinator must not give a stopped group its whole limit again. */
+	if (is_age_bound)
+		behind_for_ms = max(behind_for_ms, in->commit_age_ms);
+	/* Old records, or old timestamps, have waited for the group only since it has been behind. */
+	facts.waited_ms = min(facts.waited_ms, behind_for_ms);
 	if (facts.wait == WAIT_TRANSACTION)
 		facts.waited_ms = in->now_ms - in->ends->transaction.began_ms;
 	if (facts.wait == WAIT_STANDING)

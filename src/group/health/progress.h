@@ -88,6 +88,7 @@ struct lag_progress {
 struct lag_input {
 	const struct log_ends *ends;	/* may be NULL */
 	int64_t offset, committed_ms;	/* as they are now; the second is only compared with itself */
+	int64_t commit_age_ms;		/* by the wall clock; 0: there is no commit */
 	bool had_commit;		/* the last round saw the same offsets in the topic as the one before */
 	bool is_uncommitted;		/* the offset is only where the group is taken to be */
 	bool is_shared;			/* of a share group: the offset counts the finished records */

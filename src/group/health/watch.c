@@ -139,7 +139,7 @@ static void gather_evidence(struct positions *all, struct position *position, st
 static bool needs_progress(const struct position *position)
 {
 	if (position->input.is_uncommitted)
-		return position->ends->previous_end > 0;
+		return position->ends->previous_end > 0 || position->input.limit_ms > 0;
 	return lag_is_behind(&position->input);
 }
 
@@ -200,8 +200,10 @@ static bool follow_topic(struct lag_watch *watch, struct positions *all, uint32_
 		follow_position(watch, all, &position, &pass);
 	bool has_moved = topic->has_offsets_sum && pass.offsets_sum != topic->offsets_sum;
 
-	if (has_moved)
+	if (has_moved) {
 		topic->moved_ms = watch->now_ms;
+		topic->moved_by = pass.offsets_sum - topic->offsets_sum;
+	}
 	topic->is_seen = true;
 	topic->is_still = topic->has_offsets_sum && !has_moved;
 	topic->offsets_sum = pass.offsets_sum;

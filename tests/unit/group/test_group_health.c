@@ -342,6 +342,16 @@ Test(lag, a_steady_delay_is_a_warning_only_beyond_the_limit)
 	cr_assert_eq(run(2, 100, 200).rule, RULE_NONE);
 }
 
+Test(lag, old_records_exceed_a_limit_only_if_the_commit_is_old_too)
+{
+	w.in.limit_ms = HOUR_MS;
+	w.record_age_ms = 100 * HOUR_MS;
+	w.log.end = 1000;
+	cr_assert_eq(run(30, 0, 0).rule, RULE_NONE);
+	w.in.commit_age_ms = 2 * HOUR_MS;
+	cr_assert_neq(verdict().rule, RULE_NONE);
+}
+
 Test(lag, a_marker_does_not_exceed_a_limit)
 {
 	w.in.limit_ms = 1000;

@@ -452,11 +452,12 @@ static void consumer_runs_in_office_hours(void)
 /* confluentinc/kafka-connect-storage-common#275 */
 static void sink_flushes_by_size(void)
 {
+	sim.logs[0][0].end += is_at(7 * HOUR) ? 10000 : 0;	/* the quiet partition has a commit too */
 	if (is_at(0))
 		start_members(app, 2);
 	app_consume(app, FAST);
 	for (int p = 0; p < PARTITIONS; p++) {
-		sim.logs[0][p].rate = is_weekday() && is_between(7, 21) ? 0.05 * (p + 1) : 0;
+		sim.logs[0][p].rate = is_weekday() && is_between(7, 21) ? (p > 0 ? 90 : 0.05) : 0;
 		if (app->at[p].done - max(app->at[p].committed, 0) >= 10000)
 			app_commit_partition(app, p);
 	}
@@ -713,20 +714,12 @@ static void consumer_dies_before_its_coordinator_moves(void)
 		sim_fail_over();
 }
 
-/* These two were added with the correction for the previous one. Each needs one half of it. */
 static void young_consumer_dies_before_its_coordinator_moves(void)
 {
 	if (sim.now >= fault_ms - HOUR)
 		consumer_dies_before_its_coordinator_moves();
 	if (is_at(fault_ms - HOUR))
 		app_start(app, 0);
-}
-
-static void service_is_stopped_after_its_coordinator_has_moved(void)
-{
-	if (is_at(fault_ms - 30 * MINUTE))
-		sim_fail_over();
-	service_is_stopped_and_forgotten();
 }
 
 /* KEDA starts it within half a minute, and ends it five minutes after its work. It ignores SIGTERM. */
@@ -789,6 +782,19 @@ static void member_with_a_long_session_is_killed(void)
 	run_service(2);
 	if (is_at(fault_ms))
 		app_kill(app, 1);
+}
+
+static void first_record_of_a_partition_finds_the_group_stopped(void)
+{
+	sim_set_rate(0);
+	sim.logs[0][0].end += is_at(MINUTE);
+	sim.logs[0][1].end += is_at(fault_ms);
+	if (is_at(0))
+		app_start(app, 0);
+	app_consume(app, FAST);
+	app_commit_changed(app);
+	if (is_at(HOUR))
+		app_leave(app, 0, CLOSED);
 }
 
 /* Kafka Streams does not leave its group. The second deployment takes the first one back. */
@@ -856,7 +862,7 @@ static const struct incident {
 	{ KIND(consumer_was_killed_while_its_topic_was_idle), "group_stalled", 2, 0, false },
 	{ KIND(consumer_dies_before_its_coordinator_moves), "group_stalled", 2, 0, false },
 	{ KIND(young_consumer_dies_before_its_coordinator_moves), "group_stalled", 2, 0, false },
-	{ KIND(service_is_stopped_after_its_coordinator_has_moved), "group_stalled", 6, 5, false },
+	{ KIND(first_record_of_a_partition_finds_the_group_stopped), "group_stalled", 6, 5, false },
 	{ KIND(member_with_a_long_session_is_killed), "group_stalled", 2, 0, false },
 };
 
@@ -883,8 +889,8 @@ static const struct application {
 	{ KIND(flink_backfills_with_aligned_watermarks), 8 * DAY, NULL },
 	{ KIND(spark_driver_only_holds_the_partitions), 0, NULL },
 	{ KIND(job_runs_on_weekday_nights), 0, "group_near_retention" },
-	{ KIND(share_group_has_long_jobs), 2 * HOUR, NULL },
-	{ KIND(share_group_is_scaled_to_zero), 0, NULL },
+	{ KIND(share_group_has_long_jobs), 0, NULL },
+	{ KIND(share_group_is_scaled_to_zero), DAY, NULL },
 	{ KIND(reader_waits_for_long_transactions), 2 * HOUR, NULL },
 	{ KIND(consumer_is_scaled_to_zero_by_sigkill), 2 * HOUR, NULL },
 	{ KIND(service_is_stopped_at_the_weekend), 0, NULL },
@@ -971,6 +977,7 @@ static const char *run_week(const struct application *a, int64_t limit_ms, int64
 		if (is_at(4 * DAY + 12 * HOUR + 30 * SECOND))
 			sim_fail_over();
 	}
+	cr_expect_not(code && sim_offers_skip(), "%s is offered to skip a record", a->name);
 	sim_end();
 	return code;
 }
