@@ -178,24 +178,19 @@ static bool put_row(struct channel *ch, int32_t partition, const struct batch_re
 	return row->bad || parquet_check_row(ch->rows.schema, bytes_of_buf(row), why);
 }
 
-/* The table's partition of the row. False: Iceberg has none for so distant a time. */
-static bool find_table_period(const struct channel *ch, int64_t *ret, char *why)
+/* The table's partition of the row. */
+static int64_t find_table_period(const struct channel *ch)
 {
 	const struct rows *rows = &ch->rows;
 	int64_t length_us = ch->destination->partition == PARTITION_BY_HOUR ? HOUR_US : 24 * HOUR_US;
 	int64_t time_us;
 
-	*ret = FILE_NO_PERIOD;
 	if (rows->time_column < 0)
-		return true;
+		return FILE_NO_PERIOD;
 	if (!parquet_get_int64(rows->schema, bytes_of_buf(&rows->row), (size_t)rows->time_column, &time_us))
-		return true;
+		return FILE_NO_PERIOD;
 	/* Times before 1970 round down too, or a query for their day would skip the file. */
-	*ret = time_us / length_us - (time_us % length_us < 0);
-	if (*ret >= INT32_MIN && *ret <= INT32_MAX)
-		return true;
-	(void)snprintf(why, CHANNEL_WHY_BYTES, "the time that partitions the table is out of range");
-	return false;
+	return time_us / length_us - (time_us % length_us < 0);
 }
 
 /* Fills ch->rows.row. False: why says what is wrong with the record. */
@@ -215,8 +210,10 @@ static bool convert_record(struct channel *ch, const struct record_place *place,
 		return false;
 	}
 	ret_key->partition = -1;
-	if (settings->is_iceberg)
-		return find_table_period(ch, &ret_key->period, why);
+	if (settings->is_iceberg) {
+		ret_key->period = find_table_period(ch);
+		return true;
+	}
 	ret_key->period = place->time_ms / ch->rows.period_ms;
 	if (ch->rows.splits_partitions)
 		ret_key->partition = place->partition;

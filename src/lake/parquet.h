@@ -49,7 +49,8 @@ void parquet_schema_free(struct parquet_schema *schema);
 
 /*
  * Whether the bytes are exactly one row of the schema, with a value in every required field, UTF-8 in every string,
- * every decimal within its precision and every time within a day. If not, why says so.
+ * every decimal within its precision, every time within a day, and every date and timestamp within the years 1 to 9999.
+ * If not, why says so.
  */
 bool parquet_check_row(const struct parquet_schema *schema, struct bytes row, char *why);
 /* The value of the top-level column of this index, which has 8 bytes, in a checked row. False: it is null. */

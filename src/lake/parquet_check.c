@@ -46,6 +46,17 @@ static bool fits_precision(const uint8_t *decimal, unsigned precision)
 	return value < power_of_ten(precision);
 }
 
+static inline bool is_distant_time(const struct parquet_field *field, const uint8_t *p)
+{
+	if (field->type == FIELD_DATE)
+		return (int32_t)le32_get(p) < ROW_FIRST_DAY || (int32_t)le32_get(p) > ROW_LAST_DAY;
+	if (field->type != FIELD_TIMESTAMP && field->type != FIELD_TIMESTAMPTZ)
+		return false;
+	int64_t time_us = (int64_t)le64_get(p);
+
+	return time_us < ROW_FIRST_DAY * DAY_US || time_us >= (ROW_LAST_DAY + 1) * DAY_US;
+}
+
 static inline bool check_primitive(struct check *c, const struct parquet_field *field)
 {
 	size_t len = field->row_bytes;
@@ -66,6 +77,8 @@ static inline bool check_primitive(struct check *c, const struct parquet_field *
 		return refuse(c, field, "the boolean is neither 0 nor 1");
 	if (field->type == FIELD_TIME && le64_get(p) >= DAY_US)
 		return refuse(c, field, "the time is not within a day");
+	if (is_distant_time(field, p))
+		return refuse(c, field, "the time is not within the years 1 to 9999");
 	if (field->type == FIELD_DECIMAL && !fits_precision(p, field->precision))
 		return refuse(c, field, "the decimal has more digits than the column");
 	return true;

@@ -26,4 +26,8 @@
 #define ROW_DEPTH_MAX 32		/* of nested types */
 #define ROW_COLUMNS_MAX 4000		/* primitive ones, at all depths */
 
+/* The years 1 to 9999, in days since 1970. Readers fail on a whole table for one time outside them. */
+#define ROW_FIRST_DAY (-719162)
+#define ROW_LAST_DAY 2932896
+
 #endif

@@ -21,9 +21,6 @@
 #define PATH_BYTES 200
 #define MICROS_DIGITS 6
 #define DAY_US INT64_C(86400000000)
-/* The years 1 to 9999. Readers fail on a whole table for one time outside them. */
-#define FIRST_DAY (-719162)
-#define LAST_DAY 2932896
 
 struct target {				/* a column of a struct */
 	int source;			/* the index of its part, or -1 */
@@ -461,10 +458,10 @@ static bool put_time(const struct step *step, struct bytes value, struct buf *ou
 		return false;
 	buf_put(out, &count, step->to.bytes);
 	if (step->to.kind == COLUMN_DATE)
-		return count >= FIRST_DAY && count <= LAST_DAY;
+		return count >= ROW_FIRST_DAY && count <= ROW_LAST_DAY;
 	if (step->to.kind == COLUMN_TIME)
 		return count >= 0 && count < DAY_US;
-	return count >= (__int128)FIRST_DAY * DAY_US && count < (__int128)(LAST_DAY + 1) * DAY_US;
+	return count >= (__int128)ROW_FIRST_DAY * DAY_US && count < (__int128)(ROW_LAST_DAY + 1) * DAY_US;
 }
 
 static bool put_primitive(const struct step *step, struct bytes value, struct buf *out)

@@ -135,6 +135,31 @@ Test(parquet, a_row_has_a_limited_number_of_values)
 	parquet_schema_free(schema);
 }
 
+Test(parquet, dates_and_timestamps_are_within_the_years_1_to_9999)
+{
+	static const struct {
+		const char *type;
+		int32_t bytes;
+		int64_t first, last;
+	} cases[] = {
+		{ "'date'", 4, -719162, 2932896 },
+		{ "'timestamp'", 8, INT64_C(-62135596800000000), INT64_C(253402300799999999) },
+		{ "'timestamptz'", 8, INT64_C(-62135596800000000), INT64_C(253402300799999999) },
+	};
+
+	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+		const int64_t values[] = { cases[i].first, cases[i].last, cases[i].first - 1, cases[i].last + 1 };
+		struct parquet_schema *schema = one_column(cases[i].type);
+		uint8_t row[9] = { ROW_PRESENT };
+
+		for (size_t k = 0; k < 4; k++) {
+			memcpy(row + 1, &values[k], sizeof *values);
+			cr_expect_eq(parquet_check_row(schema, (struct bytes){ row, 1 + cases[i].bytes }, why), k < 2);
+		}
+		parquet_schema_free(schema);
+	}
+}
+
 Test(parquet, a_number_is_found_after_nested_columns)
 {
 	json_t *columns = parse("[{'id': 1, 'name': 'a', 'type': " LIST_OF("'string'") "},"
