@@ -41,6 +41,7 @@ static inline void stored_release(struct stored *stored)
 struct destination {
 	const struct destination_calls *calls;
 	char location[CHANNEL_LOCATION_BYTES];	/* of the table or the objects; empty until it is known */
+	char data_location[CHANNEL_LOCATION_BYTES], metadata_location[CHANNEL_LOCATION_BYTES];	/* only of a table */
 	char progress_name[CHANNEL_NAME_MAX + 1];	/* the channel's, or that of the one which it continues */
 	size_t files_max;			/* of a delivery */
 	enum time_partition partition;		/* of the table's present spec */

@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/conf.h"
-#include "base/minmax.h"
 #include "base/strings.h"
 #include "channel/key_template.h"
 #include "channel/progress.h"
@@ -12,9 +11,12 @@
 #include "channel/source.h"
 #include "wire/topic_name.h"
 
-#define SNAPSHOTS_KEPT 100		/* by default, about so many; each is in the table's metadata file */
-#define SNAPSHOT_RETENTION_S_LEAST 300	/* by default, for queries that still read an old one */
-#define REMOVAL_DELAY_S_LEAST 3600	/* by default, for an engine whose own expiry takes so long */
+#define RETENTION_SETTING "iceberg.snapshot.retention.seconds"
+/* The next three hold unless that is set. */
+#define SNAPSHOT_RETENTION_S (25 * 3600)	/* a job that runs daily finds the snapshot of its last run */
+#define SNAPSHOTS_MAX 10000		/* about 7 MB of metadata */
+#define REMOVAL_DELAY_S 3600		/* for an engine whose own expiry takes so long */
+#define URGENT_METADATA_BYTES (16 << 20)	/* AWS Glue refuses a table from 20 MB on */
 
 /* The first error stays, so the settings can be read one after the other and checked once. */
 struct reader {
@@ -144,8 +146,6 @@ static void read_s3(struct reader *r, struct channel_settings *s)
 
 static void read_iceberg(struct reader *r, struct channel_settings *s)
 {
-	int64_t retention_s = max(SNAPSHOTS_KEPT * s->freshness_ms / 1000, SNAPSHOT_RETENTION_S_LEAST);
-	int64_t delay_s = max(retention_s, REMOVAL_DELAY_S_LEAST);
 	const char *dot = strrchr(get_text(r, "iceberg.table", ""), '.');
 
 	s->table_name = dot ? dot + 1 : "";
@@ -154,9 +154,10 @@ static void read_iceberg(struct reader *r, struct channel_settings *s)
 	s->partition = (enum time_partition)get_choice(r, "iceberg.partition", "none|hour|day", PARTITION_BY_DAY);
 	s->partition_column = get_text(r, "iceberg.partition.column", ROWS_TIMESTAMP_COLUMN);
 	s->maintains_table = get_choice(r, "iceberg.maintenance", "false|true", true);
-	s->snapshot_retention_ms =
-		1000 * get_number(r, "iceberg.snapshot.retention.seconds", retention_s, 1, INT32_MAX);
-	s->removal_delay_ms = 1000 * get_number(r, "iceberg.snapshot.retention.seconds", delay_s, 1, INT32_MAX);
+	s->snapshot_retention_ms = 1000 * get_number(r, RETENTION_SETTING, SNAPSHOT_RETENTION_S, 1, INT32_MAX);
+	s->removal_delay_ms = 1000 * get_number(r, RETENTION_SETTING, REMOVAL_DELAY_S, 1, INT32_MAX);
+	s->snapshots_max = get_text(r, RETENTION_SETTING, NULL) ? 0 : SNAPSHOTS_MAX;
+	s->urgent_metadata_bytes = URGENT_METADATA_BYTES;
 }
 
 static void read_format(struct reader *r, struct channel_settings *s)
@@ -270,7 +271,7 @@ bool channel_knows_setting(const char *name)
 		"iceberg.partition",
 		"iceberg.partition.column",
 		"iceberg.maintenance",
-		"iceberg.snapshot.retention.seconds",
+		RETENTION_SETTING,
 		"dead.letters.location",
 		"resume.token",
 		"resume.from",

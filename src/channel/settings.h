@@ -37,6 +37,8 @@ struct channel_settings {
 	const char *partition_column;
 	bool maintains_table;
 	int64_t snapshot_retention_ms;
+	size_t snapshots_max;		/* beyond so many, that retention yields; 0: it never does */
+	size_t urgent_metadata_bytes;	/* from this size on, the snapshots of other engines expire too */
 	int64_t removal_delay_ms;	/* from the expiry of a snapshot to the removal of its files */
 
 	const char *resume_token;

@@ -187,6 +187,19 @@ static void add_redelivery(const struct progress *base, json_t *status)
 		json_object_set_new(status, "redelivery_refusal", json_string(base->redelivery_refusal));
 }
 
+static void add_table(const struct channel *ch, json_t *status)
+{
+	const struct channel_settings *settings = ch->settings;
+	int64_t retention_ms = settings->snapshot_retention_ms;
+
+	if (settings->snapshots_max > 0)
+		retention_ms = min(retention_ms, (int64_t)settings->snapshots_max * settings->freshness_ms);
+	if (settings->maintains_table)
+		json_object_set_new(status, "snapshot_retention_ms", json_integer(retention_ms));
+	json_object_set_new(status, "data_location", json_string(ch->destination->data_location));
+	json_object_set_new(status, "metadata_location", json_string(ch->destination->metadata_location));
+}
+
 void status_report(struct channel *ch)
 {
 	const struct channel_settings *settings = ch->settings;
@@ -221,6 +234,8 @@ void status_report(struct channel *ch)
 	};
 
 	add_lag(ch, status);
+	if (settings->is_iceberg)
+		add_table(ch, status);
 	add_redelivery(&ch->base, status);
 	for (size_t i = 0; i < sizeof figures / sizeof *figures; i++)
 		json_object_set_new(status, figures[i].name, json_integer(figures[i].value));

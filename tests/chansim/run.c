@@ -297,6 +297,7 @@ static struct channel_settings draw_settings(void)
 		.partition_column = ROWS_TIMESTAMP_COLUMN,
 		.maintains_table = true,
 		.snapshot_retention_ms = 2000 + draw(20000),
+		.urgent_metadata_bytes = world.seed % 13 < 3 ? 10000 : SIZE_MAX,
 	};
 
 	s.removal_delay_ms = s.snapshot_retention_ms;
@@ -340,6 +341,7 @@ static void set_up_script(void)
 		.maintains_table = true,
 		.snapshot_retention_ms = 25000,
 		.removal_delay_ms = 25000,
+		.urgent_metadata_bytes = SIZE_MAX,
 	};
 	world.processes_n = 1;
 }

@@ -56,7 +56,7 @@ static int refuse_get(struct buckets *buckets, const char *url, struct buf *ret,
 static void read_snapshots(const json_t *table)
 {
 	static const struct buckets_calls calls = { .get = refuse_get };
-	const struct expiry_rules rules = { "s3://", INT64_C(1800000000000), 1000, 1000, 100 };
+	const struct expiry_rules rules = { "", INT64_C(1800000000000), 1000, 1000, 100, 3, true };
 	struct channel ch = { .settings = &(struct channel_settings){ .name = "k" },
 			      .ports.buckets = &(struct buckets){ &calls } };
 	size_t snapshots_n = json_array_size(json_object_get(table, "snapshots"));
@@ -68,6 +68,7 @@ static void read_snapshots(const json_t *table)
 	stored_release(&stored);
 	json_decref(run);
 	json_decref(letters);
+	json_decref(expiry_find_abandoned(table, &rules));
 }
 
 static void read_metadata(struct str text)

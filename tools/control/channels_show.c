@@ -96,6 +96,7 @@ static void print_problems(const json_t *channel)
 void channels_print_description(const json_t *channel)
 {
 	bool is_table = channel_request_get_iceberg(channel) != NULL;
+	int64_t retention_ms = record_int(channel, "moldau.status.snapshot_retention_ms");
 	json_t *values = describe_values(channel);
 	char room[FIGURE_BYTES];
 
@@ -117,6 +118,8 @@ void channels_print_description(const json_t *channel)
 		print_line("redelivered", format_count(channel, "redelivered", room));
 	if (record_int(channel, "moldau.status.missed_offsets") > 0)
 		print_line("missed", format_count(channel, "missed_offsets", room));
+	if (retention_ms > 0)
+		printable_line(stdout, "%-13s stay for at least %s", "snapshots", backup_duration(retention_ms, room));
 	print_line("arn", record_text(channel, "channelArn"));
 	json_decref(values);
 }

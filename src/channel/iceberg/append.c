@@ -27,6 +27,13 @@ int table_add_file(struct channel *ch, const struct finished_file *file)
 		entry.has_partition = true;
 		entry.partition = (int32_t)file->key.period;
 	}
+	/* The owner may keep a column's values out of the manifests, where a deletion of rows would leave them. */
+	for (size_t i = 0; i < entry.statistics.columns_n; i++) {
+		struct column_statistics *column = &entry.statistics.columns[i];
+
+		if (!metadata_allows_bounds(table->metadata, column->id))
+			column->lower.len = column->upper.len = -1;
+	}
 	vector_push(table->files, table->files_n, table->files_capacity, entry);
 	return objects_put(ch, entry.path, file->content);
 }
@@ -177,12 +184,21 @@ static int find_outcome(struct channel *ch)
 	return err;
 }
 
-/* One attempt against the metadata that was seen last. OK: the catalog has responded with newer metadata. */
+/* One attempt. OK: the catalog has responded with newer metadata. */
 static int send_commit(struct channel *ch, struct append *append)
 {
 	json_t *metadata = NULL;
 	int err = put_lists(ch, append);
 
+	/*
+	 * The request replaces the main branch whole, and no requirement can say that its retention is unchanged. So
+	 * that is read at the last moment. The lists are written again only if someone has committed meanwhile.
+	 */
+	if (err == OK)
+		err = table_refresh(ch);
+	if (err != OK || find_outcome(ch) != E_AGAIN)
+		return err;
+	err = put_lists(ch, append);
 	if (err != OK)
 		return err;
 	json_t *request = make_request(ch, append);
@@ -213,16 +229,13 @@ int table_commit(struct channel *ch)
 	 * checked first. Together they make the commit conditional on the progress, and let it pass others' commits.
 	 */
 	for (unsigned failures = 0; err == OK && (err = find_outcome(ch)) == E_AGAIN; failures++) {
-		struct stored stored = { 0 };
-
 		err = failures > 1 ? channel_back_off(ch, failures - 2) : OK;
 		if (err == OK)
 			err = send_commit(ch, &append);
 		if (err != E_AGAIN)
 			continue;
 		/* If this fails too, the next attempt has the old condition, which is safe. */
-		(void)ch->destination->calls->load(ch, true, &stored);
-		stored_release(&stored);
+		(void)table_refresh(ch);
 		err = OK;
 	}
 	if (err == OK)

@@ -25,7 +25,7 @@ static int64_t get_parent_id(const json_t *snapshot)
 
 static bool is_own(const json_t *snapshot, const struct expiry_rules *rules)
 {
-	return str_has_prefix(json_member_str(snapshot, "manifest-list"), str_of(rules->list_prefix));
+	return metadata_is_named(json_member_str(snapshot, "manifest-list").p, rules->list_prefix);
 }
 
 static bool has_letters(const json_t *snapshot)
@@ -47,14 +47,22 @@ static int64_t read_limit(const json_t *table, const char *ref_member, const cha
 	return metadata_get_number(branch, ref_member, limit);
 }
 
-static struct policy read_policy(const json_t *table, const struct expiry_rules *rules)
+static struct policy read_policy(const json_t *table)
 {
 	int64_t age_ms = read_limit(table, "max-snapshot-age-ms", "history.expire.max-snapshot-age-ms");
 	int64_t kept_n = read_limit(table, "min-snapshots-to-keep", "history.expire.min-snapshots-to-keep");
 
 	if (mutant(IGNORES_TABLE_POLICY))
-		return (struct policy){ rules->retention_ms, 1 };
-	return (struct policy){ max(age_ms, rules->retention_ms), max(kept_n, 1) };
+		return (struct policy){ 0, 1 };
+	return (struct policy){ max(age_ms, 0), max(kept_n, 1) };
+}
+
+/* Of a history with so many snapshots. Each is in the metadata, which every commit and every query reads whole. */
+static int64_t find_retention(const struct policy *policy, const struct expiry_rules *rules, size_t snapshots_n)
+{
+	if (rules->snapshots_max > 0 && snapshots_n > rules->snapshots_max)
+		return policy->retention_ms;
+	return max(policy->retention_ms, rules->retention_ms);
 }
 
 /* `at` counts from the current snapshot. A query may have begun on a snapshot just before its successor. */
@@ -109,7 +117,12 @@ static bool may_expire(const json_t *history, size_t at, const json_t *needed, c
 {
 	const json_t *snapshot = json_array_get(history, at);
 
-	if (!is_own(snapshot, rules) || metadata_index_get(needed, get_id(snapshot)))
+	if (metadata_index_get(needed, get_id(snapshot)))
+		return false;
+	/* What a compaction has replaced then becomes an orphan, which is better than a table that takes no commit. */
+	if (rules->is_urgent && is_own(json_array_get(history, 0), rules))
+		return true;
+	if (!is_own(snapshot, rules))
 		return false;
 	/*
 	 * The snapshot before another engine's stays. After a rollback to it, it alone has the true progress. And Spark
@@ -121,13 +134,13 @@ static bool may_expire(const json_t *history, size_t at, const json_t *needed, c
 json_t *expiry_find_run(const json_t *table, const struct expiry_rules *rules)
 {
 	json_t *history = metadata_list_history(table), *needed = json_object(), *run = json_array();
-	struct policy policy = read_policy(table, rules);
+	struct policy policy = read_policy(table);
 	bool may_go_on = add_branch_points(table, history, needed) || mutant(LEAVES_HOLES);
 	size_t left = json_array_size(history);
 
 	add_referenced(table, needed);
 	for (; may_go_on && (int64_t)left > policy.kept_n && json_array_size(run) < rules->limit; left--) {
-		if (!is_old_enough(history, left - 1, rules, policy.retention_ms))
+		if (!is_old_enough(history, left - 1, rules, find_retention(&policy, rules, left)))
 			break;
 		if (may_expire(history, left - 1, needed, rules))
 			json_array_append(run, json_array_get(history, left - 1));
@@ -177,6 +190,30 @@ static json_t *index_reachable(const json_t *table)
 	}
 	json_decref(all);
 	return reachable;
+}
+
+json_t *expiry_find_abandoned(const json_t *table, const struct expiry_rules *rules)
+{
+	const json_t *snapshots = json_object_get(table, "snapshots");
+	json_t *abandoned = json_array();
+
+	/* Until the channel's next commit, only those snapshots may show that the table was rolled back. */
+	if (!rules->is_urgent || !is_own(metadata_find_snapshot(table, metadata_get_current_id(table)), rules))
+		return abandoned;
+	int64_t before_ms = rules->now_ms - max(read_policy(table).retention_ms, rules->retention_ms);
+	json_t *reachable = index_reachable(table);
+
+	for (size_t i = 0; i < json_array_size(snapshots) && json_array_size(abandoned) < rules->limit; i++) {
+		json_t *snapshot = json_array_get(snapshots, i);
+		bool is_staged = metadata_get_progress(snapshot, "wap.id").len >= 0;
+
+		if (is_staged || metadata_index_get(reachable, get_id(snapshot)))
+			continue;
+		if (metadata_get_number(snapshot, "timestamp-ms", INT64_MAX) < before_ms)
+			json_array_append(abandoned, snapshot);
+	}
+	json_decref(reachable);
+	return abandoned;
 }
 
 size_t expiry_count_detached(const json_t *table)

@@ -66,14 +66,14 @@ static int remove_freed(struct channel *ch)
 static int note_manifests(struct channel *ch, const json_t *snapshot, json_t *seen, json_t *ret_files)
 {
 	struct manifest_list list = { 0 };
-	char prefix[OBJECT_URL_BYTES];
+	char prefix[TABLE_PREFIX_BYTES];
 	int err = table_read_list(ch, json_member_str(snapshot, "manifest-list").p, &list);
 
 	table_make_prefix(ch, TABLE_MANIFEST, prefix);
 	for (size_t i = 0; err == OK && i < list.n; i++) {
 		const char *url = list.v[i].path;
 
-		if (!str_has_prefix(str_of(url), str_of(prefix)) || json_object_get(seen, url))
+		if (!metadata_is_named(url, prefix) || json_object_get(seen, url))
 			continue;
 		json_object_set_new(seen, url, json_true());
 		if (ret_files)
@@ -140,27 +140,48 @@ static bool has_other_successor(const json_t *metadata, const json_t *expired, c
 	return is_found;
 }
 
+/* An expiry also removes the tags of its snapshots, and no requirement can say that there is no new tag or policy. */
+static int confirm_rules(struct channel *ch)
+{
+	static const char *const members[] = { "refs", "properties", "last-sequence-number" };
+	const json_t *seen = table_of(ch)->metadata;
+	json_t *metadata = NULL;
+	int err = ch->ports.catalog->calls->load(ch->ports.catalog, &metadata, ch->why);
+
+	for (size_t i = 0; err == OK && i < sizeof members / sizeof *members; i++) {
+		const json_t *before = json_object_get(seen, members[i]), *now = json_object_get(metadata, members[i]);
+
+		if ((before || now) && !json_equal(before, now))
+			err = E_CONFLICT;
+	}
+	json_decref(metadata);
+	return err;
+}
+
 static int commit_expiry(struct channel *ch, const json_t *expired)
 {
+	int err = confirm_rules(ch);
+
+	if (err != OK)
+		return err;
 	json_t *request = table_begin_request(ch, true), *metadata = NULL;
 
 	/* One update for each, because catalogs of Iceberg 1.8 and earlier refuse an update with several ids. */
 	for (size_t i = 0; i < json_array_size(expired); i++)
 		table_add_update(request, json_pack("{ss s[O]}", "action", "remove-snapshots", "snapshot-ids",
 						    json_object_get(json_array_get(expired, i), "snapshot-id")));
-	int err = ch->ports.catalog->calls->commit(ch->ports.catalog, request, &metadata, ch->why);
-
+	err = ch->ports.catalog->calls->commit(ch->ports.catalog, request, &metadata, ch->why);
 	json_decref(request);
 	return err == OK ? table_adopt(ch, metadata) : err;
 }
 
-/* The caller holds a reference to the survivor, which outlives the metadata. */
+/* The caller holds a reference to the survivor, which outlives the metadata. Without one, all files stay. */
 static int expire(struct channel *ch, const json_t *expired, const json_t *survivor)
 {
-	if (json_array_size(expired) == 0 || !json_member_str(survivor, "manifest-list").p)
+	if (json_array_size(expired) == 0)
 		return OK;
 	json_t *files = json_array();
-	int err = find_freed(ch, expired, survivor, files);
+	int err = json_member_str(survivor, "manifest-list").p ? find_freed(ch, expired, survivor, files) : OK;
 
 	if (err == OK)
 		err = commit_expiry(ch, expired);
@@ -172,30 +193,58 @@ static int expire(struct channel *ch, const json_t *expired, const json_t *survi
 	return err == E_CONFLICT || err == E_NOENT || err == E_CLOSED ? OK : err;
 }
 
-static int expire_snapshots(struct channel *ch)
+static int expire_oldest(struct channel *ch, const struct expiry_rules *rules)
 {
-	const struct channel_settings *settings = ch->settings;
-	char prefix[OBJECT_URL_BYTES];
-
-	table_make_prefix(ch, TABLE_LIST, prefix);
-	struct expiry_rules rules = { prefix, channel_wall_ms(ch), settings->snapshot_retention_ms,
-				      settings->freshness_ms, EXPIRED_AT_ONCE };
-	json_t *run = expiry_find_run(table_of(ch)->metadata, &rules);
+	json_t *run = expiry_find_run(table_of(ch)->metadata, rules);
 	json_t *survivor = json_incref(json_array_get(run, json_array_size(run) - 1));
+	bool are_own = true;
 
+	for (size_t i = 0; i < json_array_size(run); i++) {
+		const char *list = json_member_str(json_array_get(run, i), "manifest-list").p;
+
+		are_own &= metadata_is_named(list, rules->list_prefix);
+	}
 	json_array_remove(run, json_array_size(run) - 1);
-	int err = expire(ch, run, survivor);
+	/* Only another engine knows which files its snapshots have freed. */
+	int err = expire(ch, run, are_own ? survivor : NULL);
 
-	json_decref(survivor);
-	json_decref(run);
-	if (err != OK)
-		return err;
-	run = expiry_find_old_letters(table_of(ch)->metadata, &rules);
-	survivor = json_deep_copy(letters_tag_find_snapshot(ch));
-	err = expire(ch, run, survivor);
 	json_decref(survivor);
 	json_decref(run);
 	return err;
+}
+
+static int expire_old_letters(struct channel *ch, const struct expiry_rules *rules)
+{
+	json_t *old = expiry_find_old_letters(table_of(ch)->metadata, rules);
+	json_t *survivor = json_deep_copy(letters_tag_find_snapshot(ch));
+	int err = survivor ? expire(ch, old, survivor) : OK;
+
+	json_decref(survivor);
+	json_decref(old);
+	return err;
+}
+
+static int expire_snapshots(struct channel *ch, size_t metadata_bytes)
+{
+	char prefix[TABLE_PREFIX_BYTES];
+
+	table_make_prefix(ch, TABLE_LIST, prefix);
+	struct expiry_rules rules = {
+		.list_prefix = prefix,
+		.now_ms = channel_wall_ms(ch),
+		.retention_ms = ch->settings->snapshot_retention_ms,
+		.freshness_ms = ch->settings->freshness_ms,
+		.limit = EXPIRED_AT_ONCE,
+		.snapshots_max = ch->settings->snapshots_max,
+		.is_urgent = metadata_bytes >= ch->settings->urgent_metadata_bytes,
+	};
+	json_t *abandoned = expiry_find_abandoned(table_of(ch)->metadata, &rules);
+	int err = expire(ch, abandoned, NULL);
+
+	json_decref(abandoned);
+	if (err == OK)
+		err = expire_oldest(ch, &rules);
+	return err == OK ? expire_old_letters(ch, &rules) : err;
 }
 
 /* ---- warnings ---- */
@@ -213,10 +262,9 @@ static void warn_of_holes(struct channel *ch)
 				    n);
 }
 
-static void warn_of_size(struct channel *ch)
+static void warn_of_size(struct channel *ch, size_t bytes)
 {
 	const json_t *metadata = table_of(ch)->metadata;
-	size_t bytes = json_dumpb(metadata, NULL, 0, JSON_COMPACT);
 
 	if (bytes < METADATA_BYTES_WARNED)
 		status_clear(ch, CONCERN_METADATA);
@@ -235,10 +283,11 @@ static bool forbids_removal(const json_t *metadata)
 int table_maintain(struct channel *ch)
 {
 	struct table *table = table_of(ch);
+	size_t bytes = json_dumpb(table->metadata, NULL, 0, JSON_COMPACT);
 	int err = OK;
 
 	if (ch->settings->maintains_table && !forbids_removal(table->metadata)) {
-		err = expire_snapshots(ch);
+		err = expire_snapshots(ch, bytes);
 		if (err == OK)
 			err = remove_freed(ch);
 	} else {
@@ -247,7 +296,7 @@ int table_maintain(struct channel *ch)
 	if (err != OK)
 		(void)status_fail(ch, CONCERN_MAINTENANCE, CHANNEL_MAINTENANCE_FAILING);
 	warn_of_holes(ch);
-	warn_of_size(ch);
+	warn_of_size(ch, bytes);
 	letters_tag_check(ch);
 	return err == OK ? OK : E_AGAIN;
 }

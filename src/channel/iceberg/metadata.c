@@ -9,6 +9,9 @@
 
 #define KEY_PREFIX "moldau.channel."
 #define ID_BYTES 24
+#define DATA_PATH "write.data.path"
+#define METADATA_PATH "write.metadata.path"
+#define METRICS_PREFIX "write.metadata.metrics.column."
 
 void metadata_make_key(const char *channel, char ret[PROGRESS_KEY_BYTES])
 {
@@ -91,6 +94,76 @@ bool metadata_has_rows_with_column(const json_t *table, const char *name)
 		if (str_is(json_member_str(json_array_get(fields, i), "name"), name))
 			return true;
 	return false;
+}
+
+/* ---- the properties for writers ---- */
+
+static struct str get_property(const json_t *table, const char *name)
+{
+	return json_member_str(json_object_get(table, "properties"), name);
+}
+
+static void format_location(struct str location, const char *suffix, char ret[CHANNEL_LOCATION_BYTES])
+{
+	if (location.p[location.len - 1] == '/')
+		location.len--;
+	(void)snprintf(ret, CHANNEL_LOCATION_BYTES, "%.*s%s", (int)location.len, location.p, suffix);
+}
+
+static void find_directory(const json_t *table, const char *property, const char *usual,
+			   char ret[CHANNEL_LOCATION_BYTES])
+{
+	if (get_property(table, property).len > 0)
+		format_location(get_property(table, property), "", ret);
+	else
+		format_location(json_member_str(table, "location"), usual, ret);
+}
+
+void metadata_find_locations(const json_t *table, struct destination *ret)
+{
+	format_location(json_member_str(table, "location"), "", ret->location);
+	find_directory(table, DATA_PATH, "/data", ret->data_location);
+	find_directory(table, METADATA_PATH, "/metadata", ret->metadata_location);
+}
+
+bool metadata_is_named(const char *url, const char *prefix)
+{
+	const char *slash = url ? strrchr(url, '/') : NULL;
+
+	return slash && str_has_prefix(str_of(slash + 1), str_of(prefix));
+}
+
+/* The id of the column that a path such as address.city names, or -1. */
+static int64_t find_column_id(const json_t *table, struct str path)
+{
+	const json_t *type = metadata_get_schema(table), *found = NULL;
+
+	while (path.len >= 0) {
+		const json_t *fields = json_object_get(type, "fields");
+		struct str name = str_next_field(&path, '.');
+
+		found = NULL;
+		for (size_t i = 0; !found && i < json_array_size(fields); i++)
+			if (str_eq(json_member_str(json_array_get(fields, i), "name"), name))
+				found = json_array_get(fields, i);
+		type = json_object_get(found, "type");
+	}
+	return metadata_get_number(found, "id", -1);
+}
+
+bool metadata_allows_bounds(const json_t *table, int32_t column_id)
+{
+	struct str mode = get_property(table, "write.metadata.metrics.default");
+	const char *key;
+	json_t *value;
+
+	json_object_foreach(json_object_get(table, "properties"), key, value) {
+		struct str path = str_of(key);
+
+		if (str_skip_prefix(&path, METRICS_PREFIX) && find_column_id(table, path) == column_id)
+			mode = str_of(json_string_value(value));
+	}
+	return !str_is_nocase(mode, "none") && !str_is_nocase(mode, "counts");
 }
 
 /* ---- channels ---- */
@@ -208,17 +281,22 @@ static bool refuse(char *why, const char *reason)
 	return false;
 }
 
-static bool check_location(struct str location, char *why)
+static bool check_location(struct str location, const char *name, char *why)
 {
 	bool is_s3 = str_skip_prefix(&location, "s3://") || str_skip_prefix(&location, "s3a://") ||
 		     str_skip_prefix(&location, "s3n://");
 
-	if (!is_s3)
-		return refuse(why, "the table's location is not in S3");
 	/* The names of the channel's files must fit behind it. */
-	if (location.len < 1 || location.len > 800)
-		return refuse(why, "the table's location is empty, or has more than 800 characters");
-	return true;
+	if (is_s3 && location.len >= 1 && location.len <= 800)
+		return true;
+	(void)snprintf(why, CHANNEL_WHY_BYTES, "the table's %s is %s", name,
+		       is_s3 ? "empty, or has more than 800 characters" : "not in S3");
+	return false;
+}
+
+static bool check_directory(const json_t *table, const char *property, char *why)
+{
+	return get_property(table, property).len <= 0 || check_location(get_property(table, property), property, why);
 }
 
 static bool check_columns(const json_t *table, char *why)
@@ -262,7 +340,9 @@ bool metadata_check(const json_t *table, char *why)
 	/* A commit without its parent's manifests would empty the table. */
 	if (current != NO_SNAPSHOT && json_member_str(metadata_find_snapshot(table, current), "manifest-list").len <= 0)
 		return refuse(why, "the table's current snapshot has no manifest list");
-	return check_location(json_member_str(table, "location"), why) && check_columns(table, why);
+	if (!check_directory(table, DATA_PATH, why) || !check_directory(table, METADATA_PATH, why))
+		return false;
+	return check_location(json_member_str(table, "location"), "location", why) && check_columns(table, why);
 }
 
 bool metadata_read_partitioning(const json_t *table, enum time_partition *ret, int32_t *ret_column_id, char *why)

@@ -36,6 +36,13 @@ json_t *metadata_index_snapshots(const json_t *snapshots);
 void metadata_index_put(json_t *index, int64_t id, json_t *value);
 json_t *metadata_index_get(const json_t *index, int64_t id);
 
+/* Sets the destination's three locations, without final slashes. */
+void metadata_find_locations(const json_t *table, struct destination *ret);
+/* Whether the last part of the URL begins so. The owner may change the directories of new files at any time. */
+bool metadata_is_named(const char *url, const char *prefix);
+/* Whether the table's properties let manifests show the lowest and the highest value of this column. */
+bool metadata_allows_bounds(const json_t *table, int32_t column_id);
+
 /* Whether the table has format 3, in which each row has an id. */
 bool metadata_has_row_ids(const json_t *table);
 /* 0 without a snapshot; -1: its summary does not say. */

@@ -16,10 +16,12 @@
 
 char *table_make_url(struct channel *ch, enum table_file kind)
 {
-	char prefix[OBJECT_URL_BYTES], url[2 * OBJECT_URL_BYTES];
+	const struct destination *destination = ch->destination;
+	const char *directory = kind == TABLE_DATA ? destination->data_location : destination->metadata_location;
+	char prefix[TABLE_PREFIX_BYTES], url[2 * OBJECT_URL_BYTES];
 
 	table_make_prefix(ch, kind, prefix);
-	int len = snprintf(url, sizeof url, "%s%012lld-m%020llu%u.%s", prefix, (long long)ch->next.number,
+	int len = snprintf(url, sizeof url, "%s/%s%012lld-m%020llu%u.%s", directory, prefix, (long long)ch->next.number,
 			   strtoull(ch->next.delivery, NULL, 16), table_of(ch)->names_used++,
 			   kind == TABLE_DATA ? "parquet" : "avro");
 
@@ -58,7 +60,7 @@ int snapshot_put_manifest(struct channel *ch, struct new_snapshot *snapshot, con
 /* Another engine's manifests have other shapes and deleted entries, and are that engine's to merge. */
 static bool may_merge(const struct channel *ch, const struct manifest_file *entry, const char *prefix)
 {
-	if (!str_has_prefix(str_of(entry->path), str_of(prefix)) || entry->bytes >= MERGED_BELOW_BYTES)
+	if (!metadata_is_named(entry->path, prefix) || entry->bytes >= MERGED_BELOW_BYTES)
 		return false;
 	return entry->spec_id == metadata_get_number(table_of(ch)->spec, "spec-id", 0);
 }
@@ -89,7 +91,7 @@ static int merge_manifests(struct channel *ch, const struct snapshot_identity *s
 {
 	struct manifest_file entries[MERGED_AT_ONCE], merged = { 0 };
 	size_t places[MERGED_AT_ONCE], n = 0;
-	char prefix[OBJECT_URL_BYTES];
+	char prefix[TABLE_PREFIX_BYTES];
 	struct buf content;
 
 	table_make_prefix(ch, TABLE_MANIFEST, prefix);

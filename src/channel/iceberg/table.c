@@ -25,12 +25,7 @@ int table_adopt(struct channel *ch, json_t *metadata)
 		json_decref(metadata);
 		return refuse_table(ch);
 	}
-	struct str location = json_member_str(metadata, "location");
-
-	if (location.p[location.len - 1] == '/')
-		location.len--;
-	(void)snprintf(table->destination.location, sizeof table->destination.location, "%.*s", (int)location.len,
-		       location.p);
+	metadata_find_locations(metadata, &table->destination);
 	metadata_find_progress_name(metadata, ch->settings->name, table->destination.progress_name);
 	/* A table of the same name may be a copy that has the files which the earlier one had given up. */
 	if (!json_equal(json_object_get(table->metadata, "table-uuid"), json_object_get(metadata, "table-uuid")))
@@ -67,6 +62,15 @@ static int load_table(struct channel *ch, bool adopts, struct stored *ret)
 	return err == OK ? OK : status_fail_port(ch, CONCERN_LOAD, CHANNEL_STORE_UNAVAILABLE, err);
 }
 
+int table_refresh(struct channel *ch)
+{
+	struct stored stored = { 0 };
+	int err = load_table(ch, true, &stored);
+
+	stored_release(&stored);
+	return err;
+}
+
 json_t *table_begin_request(const struct channel *ch, bool pins_snapshot)
 {
 	const struct table *table = table_of(ch);
@@ -86,12 +90,11 @@ void table_add_update(json_t *request, json_t *update)
 	json_array_append_new(json_object_get(request, "updates"), update);
 }
 
-void table_make_prefix(const struct channel *ch, enum table_file kind, char ret[OBJECT_URL_BYTES])
+void table_make_prefix(const struct channel *ch, enum table_file kind, char ret[TABLE_PREFIX_BYTES])
 {
 	const char *series = ch->next.series;
 
-	(void)snprintf(ret, OBJECT_URL_BYTES, "%s/%s/%.8s-%.4s-%.4s-%04d-", ch->destination->location,
-		       kind == TABLE_DATA ? "data" : "metadata", series, series + 8, series + 12, (int)kind);
+	(void)snprintf(ret, TABLE_PREFIX_BYTES, "%.8s-%.4s-%.4s-%04d-", series, series + 8, series + 12, (int)kind);
 }
 
 int table_read_list(struct channel *ch, const char *url, struct manifest_list *list)

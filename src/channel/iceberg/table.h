@@ -14,6 +14,8 @@
  */
 enum table_file { TABLE_DATA, TABLE_MANIFEST, TABLE_LIST };
 
+#define TABLE_PREFIX_BYTES 40
+
 struct freed_file {			/* that only a snapshot had which this process has expired */
 	char *url;
 	int64_t snapshot_id;
@@ -50,8 +52,10 @@ int table_adopt(struct channel *ch, json_t *metadata);
 /* A request without updates that holds only for this table, and with `pins_snapshot`, for its current snapshot. */
 json_t *table_begin_request(const struct channel *ch, bool pins_snapshot);
 void table_add_update(json_t *request, json_t *update);
-/* What the URLs of the channel's files of a kind have before their number. */
-void table_make_prefix(const struct channel *ch, enum table_file kind, char ret[OBJECT_URL_BYTES]);
+/* What the names of the channel's files of a kind have before their number. */
+void table_make_prefix(const struct channel *ch, enum table_file kind, char ret[TABLE_PREFIX_BYTES]);
+/* One attempt to load and adopt the metadata, which is NULL afterwards if the table is gone. */
+int table_refresh(struct channel *ch);
 /* One attempt. Returns a port's error, or E_BAD for a damaged list, with ch->why. */
 int table_read_list(struct channel *ch, const char *url, struct manifest_list *list);
 

@@ -12,7 +12,7 @@
 #include "os/crypto/crypto_os.h"
 
 #define TIMEOUT_FACTOR 2		/* a catalog makes several requests to the store for one of ours */
-#define RESPONSE_BYTES_MAX (64u << 20)
+#define RESPONSE_BYTES_MAX (1u << 30)	/* a table whose owner forbids expiry has all its snapshots in one */
 #define TOKEN_BYTES_MAX 65536
 #define TOKEN_LIFE_S 3600		/* unless the response states it */
 #define TOKEN_LIFE_S_MAX 86400

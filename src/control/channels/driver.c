@@ -180,7 +180,12 @@ static void end_overdue_change(struct managed_channel *channel)
 /* A catalog chooses the location of a table, so the request could not be checked for this. */
 static bool writes_to_tiered_storage(const struct managed_channel *channel)
 {
-	return tiered_storage_overlaps(channel->control->tiered_storage, record_text(channel->status, "destination"));
+	static const char *const places[] = { "destination", "data_location", "metadata_location" };
+
+	for (size_t i = 0; i < sizeof places / sizeof *places; i++)
+		if (tiered_storage_overlaps(channel->control->tiered_storage, record_text(channel->status, places[i])))
+			return true;
+	return false;
 }
 
 static void follow_status(struct managed_channel *channel)

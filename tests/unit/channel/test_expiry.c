@@ -7,7 +7,7 @@
 #define NOW_MS 1000000
 #define OWN_LIST "s3://lake/t/metadata/own-"
 
-static const struct expiry_rules rules = { OWN_LIST, NOW_MS, .retention_ms = 10, .freshness_ms = 1, .limit = 100 };
+static struct expiry_rules rules = { "own-", NOW_MS, .retention_ms = 10, .freshness_ms = 1, .limit = 100 };
 
 /*
  * Each character is a snapshot, whose id is its position from 1 and whose parent is the one before it: o is the
@@ -82,6 +82,30 @@ Test(expiry, the_policy_of_the_table_and_of_its_branch_holds)
 	cr_expect_eq(count_expired(make_table("oooooo"),
 				   json_pack("{s{s{si}}}", "refs", "main", "min-snapshots-to-keep", 3)),
 		     3);
+}
+
+Test(expiry, the_channels_retention_yields_to_the_number_of_snapshots_and_the_owners_does_not)
+{
+	rules.retention_ms = NOW_MS;
+	cr_expect_eq(count_expired(make_table("oooooo"), NULL), 0);
+	rules.snapshots_max = 4;
+	cr_expect_eq(count_expired(make_table("oooooo"), NULL), 2);
+	cr_expect_eq(count_with_property("history.expire.max-snapshot-age-ms", "604800000"), 0);
+}
+
+Test(expiry, large_metadata_loses_the_snapshots_of_other_engines_too)
+{
+	json_t *broken = make_table("ox--oo");
+
+	rules.is_urgent = true;
+	json_t *abandoned = expiry_find_abandoned(broken, &rules);
+
+	cr_expect_eq(json_array_size(abandoned), 2);
+	cr_expect_eq(count_expired(broken, NULL), 0);
+	cr_expect_eq(count_expired(make_table("oxooxoo"), NULL), 6);
+	cr_expect_eq(count_expired(make_table("ooxx"), NULL), 1);
+	cr_expect_eq(count_with_property("history.expire.max-snapshot-age-ms", "604800000"), 0);
+	json_decref(abandoned);
 }
 
 static size_t count_detached(json_t *table)

@@ -34,7 +34,7 @@ Test(channel_settings, defaults_follow_the_destination)
 	cr_assert(!s.is_parquet && s.compression == PARQUET_UNCOMPRESSED && s.start == SOURCE_EARLIEST);
 	cr_assert_str_empty(read_settings(ICEBERG "freshness.seconds=1\n", &s));
 	cr_assert(s.is_parquet && s.compression == PARQUET_ZSTD && s.partition == PARTITION_BY_DAY);
-	cr_assert_eq(s.snapshot_retention_ms, 300000);
+	cr_assert_eq(s.snapshot_retention_ms, 25 * 3600000);
 }
 
 Test(channel_settings, a_wrong_one_is_named)
