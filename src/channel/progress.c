@@ -10,6 +10,7 @@
 #include "channel/settings.h"
 
 #define FIRST_FORMAT 1
+#define TABLE_FORMAT 2			/* also that of summaries and links */
 /* So large that nothing reaches it, and so small that adding to it cannot overflow. */
 #define NUMBER_MAX (INT64_MAX - (INT64_C(1) << 40))
 
@@ -29,11 +30,28 @@ static const struct {
 	{ "abandoned_letters", offsetof(struct progress, abandoned_letters) },
 	{ "snapshot_id", offsetof(struct progress, snapshot_id) },
 	{ "snapshot_sequence", offsetof(struct progress, snapshot_sequence) },
+	{ "generation", offsetof(struct progress, generation) },
+	{ "first_generation", offsetof(struct progress, first_generation) },
+	{ "abandoned_from", offsetof(struct progress, abandoned_from) },
+	{ "abandoned_to", offsetof(struct progress, abandoned_to) },
+	{ "unstored_ms", offsetof(struct progress, unstored.time_ms) },
+	{ "bypassed_ms", offsetof(struct progress, bypassed.time_ms) },
 };
 
 #define NUMBERS (sizeof numbers / sizeof *numbers)
 
-void progress_write(const struct progress *progress, struct buf *out)
+static int choose_format(const struct progress *progress)
+{
+	if (progress->generation > 0 || progress->abandoned_to > 0 || progress->other_sinks || progress->former_names)
+		return PROGRESS_FORMAT;
+	if (progress->unstored.time_ms > 0 || progress->bypassed.time_ms > 0)
+		return PROGRESS_FORMAT;
+	if (progress->topic[0] || progress->redelivered > 0 || progress->redelivery[0])
+		return TABLE_FORMAT;
+	return FIRST_FORMAT;
+}
+
+static json_t *format_progress(const struct progress *progress)
 {
 	json_t *positions = json_array();
 	char topic_id[UUID_TEXT + 1];
@@ -46,8 +64,7 @@ void progress_write(const struct progress *progress, struct buf *out)
 	}
 	uuid_text(&progress->topic_id, topic_id);
 	bool is_of_table = progress->topic[0] != 0;
-	int format = is_of_table || progress->redelivered > 0 || progress->redelivery[0] ? PROGRESS_FORMAT
-											 : FIRST_FORMAT;
+	int format = choose_format(progress);
 	json_t *j = json_pack("{si ss ss ss so}", "format", format, "series", progress->series, "delivery",
 			      progress->delivery, "topic_id", topic_id, "offsets", positions);
 
@@ -74,6 +91,30 @@ void progress_write(const struct progress *progress, struct buf *out)
 		json_object_set(j, "columns", progress->columns.fields);
 		json_object_set_new(j, "last_column_id", json_integer(progress->columns.last_id));
 	}
+	if (progress->unstored.time_ms > 0)
+		json_object_set_new(j, "unstored", json_string(progress->unstored.text));
+	if (progress->bypassed.time_ms > 0)
+		json_object_set_new(j, "bypassed", json_string(progress->bypassed.text));
+	json_object_update_new(j, json_pack("{sO* sO* sO* sO*}", "earlier_logs", progress->earlier_logs,
+					    "undone_rows", progress->undone_rows, "other_sinks", progress->other_sinks,
+					    "former_names", progress->former_names));
+	return j;
+}
+
+void progress_write(const struct progress *progress, struct buf *out)
+{
+	json_t *j = format_progress(progress);
+
+	json_put(out, j, JSON_COMPACT);
+	json_decref(j);
+}
+
+void progress_write_with_previous(const struct progress *progress, const struct progress *previous, struct buf *out)
+{
+	json_t *j = format_progress(progress);
+
+	json_object_set_new(j, "format", json_integer(PROGRESS_FORMAT));
+	json_object_set_new(j, "previous", format_progress(previous));
 	json_put(out, j, JSON_COMPACT);
 	json_decref(j);
 }
@@ -151,6 +192,22 @@ static bool read_identity(const json_t *j, struct progress *ret)
 	return ret->number >= 1 && read_id(j, "series", ret->series) && read_id(j, "delivery", ret->delivery);
 }
 
+static bool read_value(const json_t *j, const char *name, json_type type, json_t **ret)
+{
+	*ret = json_incref(json_object_get(j, name));
+	return !*ret || json_typeof(*ret) == type;
+}
+
+static bool read_format_3(const json_t *j, struct progress *ret)
+{
+	return read_text(j, "unstored", ret->unstored.text, sizeof ret->unstored.text) &&
+	       read_text(j, "bypassed", ret->bypassed.text, sizeof ret->bypassed.text) &&
+	       read_value(j, "earlier_logs", JSON_ARRAY, &ret->earlier_logs) &&
+	       read_value(j, "undone_rows", JSON_ARRAY, &ret->undone_rows) &&
+	       read_value(j, "other_sinks", JSON_OBJECT, &ret->other_sinks) &&
+	       read_value(j, "former_names", JSON_OBJECT, &ret->former_names);
+}
+
 static bool read_members(json_t *j, struct progress *ret)
 {
 	json_t *columns = json_object_get(j, "columns");
@@ -168,6 +225,8 @@ static bool read_members(json_t *j, struct progress *ret)
 		return false;
 	if (!read_text(j, "first_type", ret->first_type, sizeof ret->first_type))
 		return false;
+	if (!read_format_3(j, ret))
+		return false;
 	if (columns && !json_is_array(columns))
 		return false;
 	ret->columns = (struct table_columns){ json_incref(columns), (int32_t)last_column_id };
@@ -183,7 +242,7 @@ static bool read_form(struct str text, bool may_be_summary, struct progress *ret
 	json_int_t format = json_integer_value(json_object_get(j, "format"));
 
 	*ret = (struct progress){ 0 };
-	bool is_summary = may_be_summary && format == PROGRESS_FORMAT && !json_object_get(j, "offsets");
+	bool is_summary = may_be_summary && format == TABLE_FORMAT && !json_object_get(j, "offsets");
 	bool is_valid = format >= FIRST_FORMAT && format <= PROGRESS_FORMAT && read_identity(j, ret);
 
 	if (is_valid && !is_summary)
@@ -210,16 +269,29 @@ bool progress_read_summary(struct str text, struct progress *ret, char *why)
 	return read_form(text, true, ret, why);
 }
 
+bool progress_read_previous(struct str text, struct progress *ret)
+{
+	json_t *j = json_parse_object(text, NULL), *previous = json_object_get(j, "previous");
+
+	*ret = (struct progress){ 0 };
+	bool is_valid = read_identity(previous, ret) && read_members(previous, ret);
+
+	json_decref(j);
+	if (!is_valid)
+		progress_release(ret);
+	return is_valid;
+}
+
 json_t *progress_format_summary(const struct progress *progress)
 {
-	return json_sprintf("{\"format\":%d,\"series\":\"%s\",\"delivery\":\"%s\",\"number\":%lld}", PROGRESS_FORMAT,
+	return json_sprintf("{\"format\":%d,\"series\":\"%s\",\"delivery\":\"%s\",\"number\":%lld}", TABLE_FORMAT,
 			    progress->series, progress->delivery, (long long)progress->number);
 }
 
 json_t *progress_format_link(const char *channel)
 {
 	must(channel_is_name(channel));
-	return json_sprintf("{\"format\":%d,\"continues\":\"%s\"}", PROGRESS_FORMAT, channel);
+	return json_sprintf("{\"format\":%d,\"continues\":\"%s\"}", TABLE_FORMAT, channel);
 }
 
 bool progress_read_link(struct str text, char *ret)
@@ -227,7 +299,7 @@ bool progress_read_link(struct str text, char *ret)
 	/* A whole progress may have megabytes, and is not parsed for this. */
 	json_t *j = text.len <= 2 * CHANNEL_NAME_MAX ? json_parse_object(text, NULL) : NULL;
 	const char *name = json_member_str(j, "continues").p;
-	bool is_link = json_integer_value(json_object_get(j, "format")) == PROGRESS_FORMAT && name &&
+	bool is_link = json_integer_value(json_object_get(j, "format")) == TABLE_FORMAT && name &&
 		       channel_is_name(name);
 
 	if (is_link)
@@ -248,6 +320,10 @@ void progress_copy(struct progress *to, const struct progress *from)
 	}
 	to->unpublished = json_deep_copy(from->unpublished);
 	json_incref(to->columns.fields);
+	json_incref(to->earlier_logs);
+	json_incref(to->undone_rows);
+	json_incref(to->other_sinks);
+	json_incref(to->former_names);
 }
 
 void progress_release(struct progress *progress)
@@ -255,5 +331,9 @@ void progress_release(struct progress *progress)
 	mem_free(progress->positions);
 	json_decref(progress->unpublished);
 	json_decref(progress->columns.fields);
+	json_decref(progress->earlier_logs);
+	json_decref(progress->undone_rows);
+	json_decref(progress->other_sinks);
+	json_decref(progress->former_names);
 	*progress = (struct progress){ 0 };
 }

@@ -5,13 +5,14 @@
  * delivered later, the names of the topic and of its first type, and two short forms for Iceberg: the summary, which
  * only identifies a commit, and the link, which names the channel whose progress this one continues. A table always
  * gets format 2, so that the maintenance of release 0.6.0 stays away. Objects get format 1 until they need more.
+ * Format 3 adds the members that are marked below, and is written only while one of them is set.
  */
 #ifndef CHANNEL_PROGRESS_H
 #define CHANNEL_PROGRESS_H
 
 #include "channel/ports.h"
 
-#define PROGRESS_FORMAT 2
+#define PROGRESS_FORMAT 3
 #define PROGRESS_ID_BYTES 17		/* 16 hexadecimal digits and the final 0 */
 #define PROGRESS_BYTES_MAX (32u << 20)
 #define PROGRESS_PARTITIONS_MAX 1000000
@@ -30,6 +31,11 @@ struct position {
 	int64_t last;			/* the offset of that record; without one, the offset before the first wanted */
 	int64_t checksum;		/* or NO_CHECKSUM */
 	int32_t epoch;			/* of a leader whose log had all up to `last`; -1: not known */
+};
+
+struct finding {			/* about the values of a row */
+	int64_t time_ms;		/* 0: there was none */
+	char text[PROGRESS_GAP_BYTES];
 };
 
 struct progress {			/* starts zeroed */
@@ -55,6 +61,16 @@ struct progress {			/* starts zeroed */
 	int64_t snapshot_id, snapshot_sequence;	/* of the commit */
 	char topic[PROGRESS_NAME_BYTES];	/* "" in format 1 */
 	char first_type[PROGRESS_NAME_BYTES];	/* of a value, while the table has no column for types; or "" */
+
+	/* Format 3. The JSON values may be NULL. Copies share them, so they are replaced and never changed. */
+	int64_t generation;		/* the number of the commit that has followed the topic's last restore, or 0 */
+	int64_t first_generation;	/* the same for its last creation */
+	json_t *earlier_logs;		/* see divergence.c */
+	json_t *undone_rows;		/* see undone.c */
+	json_t *other_sinks;		/* an object; its keys are the groups of sinks that write other topics' rows */
+	json_t *former_names;		/* see iceberg/names.c */
+	int64_t abandoned_from, abandoned_to;	/* rollbacks have undone letters only of these commits */
+	struct finding unstored, bypassed;	/* the last value without a column, and the last beside its column */
 };
 
 static inline struct position position_at(int64_t offset, int32_t epoch)
@@ -66,6 +82,10 @@ static inline struct position position_at(int64_t offset, int32_t epoch)
 void progress_write(const struct progress *progress, struct buf *out);
 /* False: it is damaged or from a later release, as why (CHANNEL_WHY_BYTES) says, and *ret is zeroed. */
 bool progress_read(struct str text, struct progress *ret, char *why);
+/* Appends it together with the progress that it follows. progress_read() ignores that one. */
+void progress_write_with_previous(const struct progress *progress, const struct progress *previous, struct buf *out);
+/* Reads the earlier one of such a text. False: it has none. */
+bool progress_read_previous(struct str text, struct progress *ret);
 /* A new string, whose length does not depend on the partitions. */
 json_t *progress_format_summary(const struct progress *progress);
 /* As progress_read(), but of a summary, *ret has only the series, the delivery and the number, and no positions. */

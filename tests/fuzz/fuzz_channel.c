@@ -32,6 +32,8 @@ static void read_progress(struct str text)
 	struct progress progress, again;
 	struct buf written;
 
+	if (progress_read_previous(text, &progress))
+		progress_release(&progress);
 	if (!progress_read(text, &progress, why))
 		return;
 	buf_init(&written, PROGRESS_BYTES_MAX);

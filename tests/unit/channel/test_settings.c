@@ -119,6 +119,11 @@ static struct progress draw_progress(struct rng *rng)
 	}
 	if (rng_below(rng, 2))
 		p.unpublished = json_pack("[[ss]]", "s3://b/from", "s3://b/to");
+	if (rng_below(rng, 2)) {
+		p.generation = p.number;
+		p.undone_rows = json_pack("[{si}]", "to", 1);
+		p.unstored = (struct finding){ 1, "a.b" };
+	}
 	return p;
 }
 
@@ -162,7 +167,7 @@ Test(progress, format_1_is_read_and_a_later_one_is_not)
 	cr_assert(p.number == 5 && p.positions_n == 1 && p.positions[0].next == 10 && p.positions[0].last == 8);
 	cr_assert(p.positions[0].checksum == 4132338423 && p.positions[0].epoch == 1);
 	progress_release(&p);
-	cr_assert(!progress_read(STR("{\"format\":3}"), &p, why));
+	cr_assert(!progress_read(STR("{\"format\":4}"), &p, why));
 	cr_assert_not_null(strstr(why, "later release"));
 }
 
