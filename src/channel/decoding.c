@@ -243,7 +243,5 @@ int rows_try_again(struct channel *ch, int32_t partition, const struct batch_rec
 	int err = rows_add(ch, partition, record, 1, &done);
 
 	ch->rows.is_retrying = false;
-	if (err == OK && done == 0)
-		return status_fail(ch, CONCERN_REDELIVERY, CHANNEL_REGISTRY_UNAVAILABLE);
 	return err;
 }

@@ -69,6 +69,14 @@ static int end_letter(struct channel *ch, struct buf *line, const char *reason)
 	return err;
 }
 
+/* By these, a redelivery judges each letter by itself. */
+static void put_origin(const struct channel *ch, struct buf *line)
+{
+	put_text(line, "series", ch->next.series);
+	put_number(line, "commit", ch->next.number);
+	put_number(line, "receipts", ch->next.redelivered);
+}
+
 static void put_headers(struct buf *line, struct batch_record record)
 {
 	struct batch_header header;
@@ -104,6 +112,7 @@ int letters_add_record(struct channel *ch, int32_t partition, const struct batch
 	put_name(&line, "value");
 	put_base64(&line, record->value);
 	put_headers(&line, *record);
+	put_origin(ch, &line);
 	ch->next.dead_letters++;
 	ch->next.last_letter_ms = channel_wall_ms(ch);
 	return end_letter(ch, &line, reason);
@@ -142,6 +151,7 @@ int letters_add_receipt(struct channel *ch, const struct letter *letter)
 	begin_line(ch, &line, LETTER_RECEIPT, letter->topic_id);
 	put_number(&line, "partition", letter->partition);
 	put_number(&line, "offset", letter->offset);
+	put_origin(ch, &line);
 	ch->next.redelivered++;
 	return end_letter(ch, &line, "the record has been delivered after all");
 }

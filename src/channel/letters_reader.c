@@ -87,6 +87,20 @@ static bool read_place(json_t *j, struct letter *ret)
 	return uuid_parse(str_of(ret->topic_id), &id);
 }
 
+static void read_origin(json_t *j, struct letter *ret)
+{
+	json_int_t commit, receipts;
+	const char *series;
+
+	if (json_unpack(j, "{ss sI sI}", "series", &series, "commit", &commit, "receipts", &receipts) != 0)
+		return;
+	if (receipts < 0)
+		return;
+	ret->series = series;
+	ret->commit = commit;
+	ret->receipts = receipts;
+}
+
 static bool pass_record(const struct file_reader *reader, const json_t *j, struct letter *letter)
 {
 	const json_t *headers = json_object_get(j, "headers"), *timestamp = json_object_get(j, "timestamp");
@@ -121,6 +135,7 @@ static bool pass_letter(const struct file_reader *reader, json_t *j)
 		return kind.len > 0;
 	if (!read_place(j, &letter))
 		return false;
+	read_origin(j, &letter);
 	if (!letter.is_receipt)
 		return pass_record(reader, j, &letter);
 	reader->on_letter(reader->ctx, &letter);

@@ -54,7 +54,7 @@ struct progress {			/* starts zeroed */
 	int64_t redelivered;			/* of the dead letters; they count as rows too */
 	int64_t abandoned_letters;		/* of the commits that a rollback of the table has undone */
 	char redelivery[PROGRESS_TOKEN_BYTES];	/* the token of the last one that has ended, or "" */
-	char redelivery_refusal[PROGRESS_GAP_BYTES];	/* why that one has delivered nothing, or "" */
+	char redelivery_refusal[PROGRESS_GAP_BYTES];	/* why that one has held letters back, or "" */
 
 	struct table_columns columns;		/* only of Parquet in S3, which has no catalog; fields may be NULL */
 	/* Only in Iceberg: */

@@ -2,7 +2,8 @@
  * redelivery.c - makes rows of the dead letters that can be converted by now (CHANNEL-10). See channel_in.h.
  *
  * No letter is changed or deleted. The commit of such a row also adds a letter of the kind "redelivered", its receipt.
- * The progress counts both kinds, which shows whether the letters in the bucket are those of the table's history.
+ * Each letter says how many receipts there were before it, so it is known to be no row if all later ones are in the
+ * bucket and none of them is its own. A rule that deletes the oldest files therefore holds no letter back.
  */
 #include <stdio.h>
 
@@ -13,73 +14,130 @@
 
 #define SET_WORD_BITS 32
 #define SET_KEY_BYTES (UUID_TEXT + 40)
+#define WAITS_MS_MAX 30000		/* for the registry, in one attempt */
 
-struct place_set {			/* of records; a bitmap, since letters often follow each other */
+struct number_set {			/* a bitmap, since letters often follow each other */
 	json_t *words;
 	int64_t n;
 };
 
 struct redelivery {
 	struct channel *ch;
-	struct place_set letters, receipts;
+	struct number_set letters, receipts;	/* by the places of their records */
+	struct number_set receipt_numbers;
+	int64_t complete_from;		/* the bucket has all receipts from this number on */
+	char mismatch[PROGRESS_GAP_BYTES];	/* how the bucket's counts differ from the progress's, or "" */
+	bool must_repeat;		/* a failure that may pass has held a letter back */
+	int64_t waited_ms;
 	int err;
 	char refusal[PROGRESS_GAP_BYTES];
 };
 
-/* Returns whether it is new in the set. */
-static bool add_place(struct place_set *set, const struct letter *letter)
-{
-	json_int_t bit = (json_int_t)1 << letter->offset % SET_WORD_BITS;
+struct set_member {
 	char key[SET_KEY_BYTES];
+	json_int_t bit;
+};
 
-	(void)snprintf(key, sizeof key, "%s/%d/%lld", letter->topic_id, letter->partition,
-		       (long long)(letter->offset / SET_WORD_BITS));
-	json_int_t word = json_integer_value(json_object_get(set->words, key));
+static struct set_member make_member(const char *topic_id, int32_t partition, int64_t number)
+{
+	struct set_member member = { .bit = (json_int_t)1 << number % SET_WORD_BITS };
 
-	if (word & bit)
+	(void)snprintf(member.key, sizeof member.key, "%s/%d/%lld", topic_id, partition,
+		       (long long)(number / SET_WORD_BITS));
+	return member;
+}
+
+static bool has_member(const struct number_set *set, struct set_member member)
+{
+	return json_integer_value(json_object_get(set->words, member.key)) & member.bit;
+}
+
+static void add_member(struct number_set *set, struct set_member member)
+{
+	json_int_t word = json_integer_value(json_object_get(set->words, member.key));
+
+	json_object_set_new(set->words, member.key, json_integer(word | member.bit));
+	set->n += !(word & member.bit);
+}
+
+/* A record whose letter a rollback has undone, or whose table was dropped, may have become a row since. */
+static bool is_in_history(const struct progress *base, const struct letter *letter)
+{
+	if (!letter->series || strcmp(letter->series, base->series) != 0)
 		return false;
-	json_object_set_new(set->words, key, json_integer(word | bit));
-	set->n++;
-	return true;
+	return letter->commit < base->abandoned_from || letter->commit > base->abandoned_to;
 }
 
 static void count_letter(void *ctx, const struct letter *letter)
 {
 	struct redelivery *r = ctx;
 
-	(void)add_place(letter->is_receipt ? &r->receipts : &r->letters, letter);
+	add_member(letter->is_receipt ? &r->receipts : &r->letters,
+		   make_member(letter->topic_id, letter->partition, letter->offset));
+	if (letter->is_receipt && is_in_history(&r->ch->base, letter))
+		add_member(&r->receipt_numbers, make_member("", 0, letter->receipts));
 }
 
-static void deliver_letter(void *ctx, const struct letter *letter)
+/* Of a letter without a receipt. One that does not tell its origin is judged by the counts of all letters. */
+static bool may_be_row(const struct redelivery *r, const struct letter *letter)
 {
-	struct redelivery *r = ctx;
-	struct channel *ch = r->ch;
-	int64_t rows = ch->next.rows;
+	if (is_in_history(&r->ch->base, letter) && letter->receipts >= r->complete_from)
+		return false;
+	return r->mismatch[0] != 0;
+}
 
-	/* A record has two letters if it was read again after a rollback of the table. */
-	if (r->err != OK || letter->is_receipt || !add_place(&r->receipts, letter))
-		return;
+static void try_letter(struct redelivery *r, const struct letter *letter)
+{
+	struct channel *ch = r->ch;
+	int64_t rows = ch->next.rows, began_ms = channel_now_ms(ch);
+
 	r->err = rows_try_again(ch, letter->partition, &letter->record);
+	if (r->err == OK && ch->rows.wait != ROWS_NO_WAIT) {
+		(void)status_fail(ch, CONCERN_REDELIVERY, CHANNEL_REGISTRY_UNAVAILABLE);
+		r->must_repeat = true;
+		r->waited_ms += channel_now_ms(ch) - began_ms;
+	}
 	if (r->err == OK && ch->next.rows > rows)
 		r->err = letters_add_receipt(ch, letter);
 	if (r->err == OK && files_are_too_many(ch))
 		r->err = delivery_commit(ch);
 }
 
+static void deliver_letter(void *ctx, const struct letter *letter)
+{
+	struct redelivery *r = ctx;
+	struct set_member place = make_member(letter->topic_id, letter->partition, letter->offset);
+
+	if (r->err != OK || r->waited_ms > WAITS_MS_MAX || letter->is_receipt || has_member(&r->receipts, place))
+		return;
+	if (may_be_row(r, letter)) {
+		memcpy(r->refusal, r->mismatch, sizeof r->refusal);
+		return;
+	}
+	/* A record has two letters if it was read again after a rollback of the table. */
+	add_member(&r->receipts, place);
+	try_letter(r, letter);
+}
+
+/* The receipts of a file that cannot be read count as missing. */
 static int read_letters(struct redelivery *r, const json_t *urls, void (*on_letter)(void *, const struct letter *))
 {
 	struct channel *ch = r->ch;
 
-	for (size_t i = 0; i < json_array_size(urls) && r->err == OK && !r->refusal[0]; i++) {
+	for (size_t i = 0; i < json_array_size(urls) && r->err == OK; i++) {
 		const char *url = json_string_value(json_array_get(urls, i));
 		int err = channel_is_stopping(ch) ? E_CLOSED : letters_read_file(ch, url, on_letter, r);
 
-		if (err == E_BAD)
+		if (err == E_BAD || err == E_LIMIT)
 			(void)snprintf(r->refusal, sizeof r->refusal,
 				       "the file %.100s is damaged, or has no dead letters", strrchr(url, '/') + 1);
+		else if (err == E_PERM)
+			(void)snprintf(r->refusal, sizeof r->refusal,
+				       "the file %.100s is archived, or the channel may not read it",
+				       strrchr(url, '/') + 1);
 		else if (err == E_CLOSED)
 			return err;
-		else if (err != OK)
+		else if (err != OK && err != E_NOENT)
 			return status_fail_port(ch, CONCERN_REDELIVERY, CHANNEL_STORE_UNAVAILABLE, err);
 		status_report_if_due(ch);
 	}
@@ -90,23 +148,27 @@ static void check_counts(struct redelivery *r)
 {
 	const struct progress *base = &r->ch->base;
 
-	/* A record whose letter is from before a rollback, or from a dropped table, may have become a row since. */
+	r->complete_from = base->redelivered;
+	while (r->complete_from > 0 && has_member(&r->receipt_numbers, make_member("", 0, r->complete_from - 1)))
+		r->complete_from--;
 	if (base->abandoned_letters > 0)
-		(void)snprintf(r->refusal, sizeof r->refusal,
+		(void)snprintf(r->mismatch, sizeof r->mismatch,
 			       "the table was rolled back past %lld letters, whose records may be rows by now. Produce "
 			       "the letters' records again instead",
 			       (long long)base->abandoned_letters);
 	else if (r->letters.n > base->dead_letters)
-		(void)snprintf(r->refusal, sizeof r->refusal,
+		(void)snprintf(r->mismatch, sizeof r->mismatch,
 			       "the bucket has %lld letters, and the table's history only %lld. Move away those from "
 			       "before the table's rollback or creation",
 			       (long long)r->letters.n, (long long)base->dead_letters);
-	/* Without its receipt, a letter would be delivered twice. */
 	else if (r->receipts.n != base->redelivered)
-		(void)snprintf(r->refusal, sizeof r->refusal,
+		(void)snprintf(r->mismatch, sizeof r->mismatch,
 			       "the bucket has %lld letters of the kind redelivered, and the table's history %lld. The "
 			       "table was rolled back, or letters were removed",
 			       (long long)r->receipts.n, (long long)base->redelivered);
+	/* A receipt whose row the table has lost holds its letter back. */
+	if (r->receipts.n > base->redelivered)
+		memcpy(r->refusal, r->mismatch, sizeof r->refusal);
 }
 
 static int deliver_letters(struct redelivery *r, json_t *urls)
@@ -118,11 +180,16 @@ static int deliver_letters(struct redelivery *r, json_t *urls)
 	err = read_letters(r, urls, count_letter);
 	if (err != OK)
 		return err;
-	if (!r->refusal[0])
-		check_counts(r);
+	check_counts(r);
 	if (mutant(REDELIVERS_TWICE))
 		json_object_clear(r->receipts.words);
-	return read_letters(r, urls, deliver_letter);
+	err = read_letters(r, urls, deliver_letter);
+	if (err != OK || !r->must_repeat)
+		return err;
+	/* The letters that have become rows do not wait for the others. */
+	if (r->ch->due_ms > 0)
+		err = delivery_commit(r->ch);
+	return err == OK ? E_AGAIN : err;
 }
 
 bool redelivery_is_due(const struct channel *ch)
@@ -134,13 +201,14 @@ bool redelivery_is_due(const struct channel *ch)
 
 int redelivery_run(struct channel *ch)
 {
-	struct redelivery r = { ch, { json_object(), 0 }, { json_object(), 0 }, .err = OK };
+	struct redelivery r = { ch, { json_object(), 0 }, { json_object(), 0 }, { json_object(), 0 }, .err = OK };
 	json_t *urls = json_array();
 	int err = deliver_letters(&r, urls);
 
 	json_decref(urls);
 	json_decref(r.letters.words);
 	json_decref(r.receipts.words);
+	json_decref(r.receipt_numbers.words);
 	if (err != OK)
 		return err;
 	/* A refusal is committed too. If it was only another process that has added letters, that commit fails. */

@@ -75,7 +75,7 @@ void rows_wrap_key_columns(const struct channel *ch, struct table_columns *colum
  * fewer, the next has to wait (CHANNEL-6): ch->rows.wait says for what, and ch->why describes it.
  */
 int rows_add(struct channel *ch, int32_t partition, const struct batch_record *records, size_t n, size_t *ret_n);
-/* Adds a row for the record of a dead letter if it can be converted now, and otherwise nothing. */
+/* Adds a row for the record of a dead letter if it can be converted now. It sets ch->rows.wait too. */
 int rows_try_again(struct channel *ch, int32_t partition, const struct batch_record *record);
 /* With this token, an operator lets records that no column holds become dead letters. ret has RESUME_TOKEN_BYTES. */
 void rows_make_unfit_token(const struct channel *ch, char *ret);

@@ -418,9 +418,8 @@ static int report_redelivery(const struct channels_command *cmd, json_t *channel
 	long long letters = record_int(channel, "moldau.status.dead_letters");
 	long long redelivered = record_int(channel, "moldau.status.redelivered");
 
-	if (!has_redelivered(channel) || refusal[0]) {
-		cli_error("the dead letters were not delivered",
-			  has_redelivered(channel) ? refusal : record_text(channel, "moldau.problem.message"), NULL);
+	if (!has_redelivered(channel)) {
+		cli_error("the dead letters were not delivered", record_text(channel, "moldau.problem.message"), NULL);
 		return CLI_FAILED;
 	}
 	if (cli_json(cmd->cli))
@@ -428,7 +427,10 @@ static int report_redelivery(const struct channels_command *cmd, json_t *channel
 	else
 		printf("%lld of %lld dead letters are rows now, and %lld are not\n", redelivered, letters,
 		       letters - redelivered);
-	return CLI_OK;
+	if (!refusal[0])
+		return CLI_OK;
+	cli_error("some dead letters were not delivered", refusal, NULL);
+	return CLI_FAILED;
 }
 
 static int redeliver_letters(const struct channels_command *cmd)

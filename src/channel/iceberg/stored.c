@@ -123,6 +123,19 @@ static void note_lost_progress(const json_t *table, const json_t *oldest, const 
 	}
 }
 
+/* The letters and receipts of the later commits are still in the bucket. */
+static void note_rollback(const struct progress *last, struct progress *found)
+{
+	found->abandoned_letters = last->abandoned_letters + max(last->dead_letters - found->dead_letters, 0);
+	found->abandoned_from = last->abandoned_from;
+	found->abandoned_to = last->abandoned_to;
+	if (last->dead_letters == found->dead_letters && last->redelivered == found->redelivered)
+		return;
+	if (found->abandoned_to == 0 || found->number < found->abandoned_from)
+		found->abandoned_from = found->number + 1;
+	found->abandoned_to = last->number;
+}
+
 static int find_in_history(struct channel *ch, const json_t *table, const char *key, const struct progress *last,
 			   struct stored *ret)
 {
@@ -142,10 +155,8 @@ static int find_in_history(struct channel *ch, const json_t *table, const char *
 	}
 	int err = read_from_snapshot(ch, ancestor, summary, last, &ret->progress);
 
-	/* After a rollback, the letters of the later commits are still in the bucket. */
 	if (err == OK && last->number > ret->progress.number)
-		ret->progress.abandoned_letters =
-			last->abandoned_letters + max(last->dead_letters - ret->progress.dead_letters, 0);
+		note_rollback(last, &ret->progress);
 	/* Someone may have removed the property. */
 	ret->last_number = max(ret->last_number, ret->progress.number);
 	if (err != E_RANGE)
