@@ -46,6 +46,8 @@ struct destination {
 	size_t files_max;			/* of a delivery */
 	enum time_partition partition;		/* of the table's present spec */
 	int32_t partition_column_id;
+	bool has_owners_columns;		/* no channel has made the table */
+	bool has_identifiers;			/* columns that must stay required */
 };
 
 struct destination_calls {

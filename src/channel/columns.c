@@ -1,6 +1,7 @@
 /* columns.c - the columns that a channel adds to each row, and how they join those of the values. See rows.h. */
 #include "auth/json.h"
 #include "base/assert.h"
+#include "base/strings.h"
 #include "channel/channel_in.h"
 #include "schema/column_default.h"
 
@@ -47,10 +48,19 @@ static json_t *make_own_type(const struct channel *ch, enum own_column column, i
 
 static json_t *find_field(const json_t *fields, const char *name)
 {
-	for (size_t i = 0; i < json_array_size(fields); i++)
-		if (str_is(json_member_str(json_array_get(fields, i), "name"), name))
-			return json_array_get(fields, i);
-	return NULL;
+	json_t *renamed = NULL, *other_case = NULL;
+
+	for (size_t i = 0; i < json_array_size(fields); i++) {
+		json_t *field = json_array_get(fields, i);
+
+		if (str_is(json_member_str(field, "name"), name))
+			return field;
+		if (json_object_get(json_object_get(field, COLUMN_FORMER_NAMES), name))
+			renamed = field;
+		if (str_is_nocase(json_member_str(field, "name"), name))
+			other_case = field;
+	}
+	return other_case ? other_case : renamed;
 }
 
 bool rows_add_own_columns(const struct channel *ch, struct table_columns *columns)
@@ -151,19 +161,14 @@ static bool has_own_type(const struct channel *ch, enum own_column column, const
 
 	if (column == OWN_HEADERS)
 		return is_header_type(type);
+	/* Athena has no other kind of timestamp. */
+	if (column == OWN_TIMESTAMP && str_is(json_member_str(field, "type"), "timestamp"))
+		return true;
 	json_t *own = make_own_type(ch, column, 0);
 	bool is_same = json_equal(own, type);
 
 	json_decref(own);
 	return is_same;
-}
-
-static bool is_own_field(const struct channel *ch, const json_t *field)
-{
-	for (enum own_column column = 0; column < count_own_columns(ch); column++)
-		if (str_is(json_member_str(field, "name"), own_names[column]))
-			return true;
-	return false;
 }
 
 static int check_own_columns(struct channel *ch, const json_t *fields)
@@ -182,7 +187,7 @@ static int check_value_columns(struct channel *ch, const json_t *fields)
 	for (size_t i = 0; ch->settings->converter != CONVERTER_SCHEMA && i < json_array_size(fields); i++) {
 		const json_t *field = json_array_get(fields, i);
 
-		if (is_own_field(ch, field) || json_object_get(field, "write-default"))
+		if (json_object_get(field, "write-default"))
 			continue;
 		if (json_is_true(json_object_get(field, "required")))
 			return status_refuse(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_UNUSABLE,
@@ -233,7 +238,7 @@ static void sort_columns(struct channel *ch, const json_t *fields, json_t *own, 
 	for (size_t i = 0; i < json_array_size(fields); i++) {
 		json_t *field = json_array_get(fields, i);
 
-		if (!is_own_field(ch, field) && field != type_column && field != rows->key_column)
+		if (find_index(own, json_integer_value(json_object_get(field, "id"))) < 0)
 			json_array_append(values, field);
 	}
 	rows->value_columns_n = json_array_size(values);
@@ -258,8 +263,18 @@ static void bind_keys(struct channel *ch, const struct table_columns *columns)
 static void bind_decoders(struct channel *ch, const struct table_columns *columns, json_t *values)
 {
 	buf_reset(&ch->rows.absent_values);
-	for (size_t i = 0; i < json_array_size(values); i++)
-		(void)column_default_put(json_array_get(values, i), &ch->rows.absent_values);
+	json_decref(ch->rows.relaxed_columns);
+	ch->rows.relaxed_columns = json_array();
+	for (size_t i = 0; i < json_array_size(values); i++) {
+		json_t *column = json_array_get(values, i);
+		bool has_default = column_default_put(column, &ch->rows.absent_values);
+
+		if (has_default || !json_is_true(json_object_get(column, "required")))
+			continue;
+		column = json_copy(column);
+		json_object_set_new(column, "required", json_false());
+		json_array_append_new(ch->rows.relaxed_columns, column);
+	}
 	if (ch->settings->converter == CONVERTER_SCHEMA)
 		ch->ports.decoder->calls->set_columns(ch->ports.decoder,
 						      &(struct table_columns){ values, columns->last_id },
@@ -274,8 +289,6 @@ int rows_set_columns(struct channel *ch, const struct table_columns *columns)
 	int err = check_own_columns(ch, columns->fields);
 
 	must(ch->files.open_n == 0);
-	if (err == OK)
-		err = check_value_columns(ch, columns->fields);
 	if (err != OK)
 		return err;
 	json_t *all = json_array(), *values = json_array();
@@ -288,6 +301,8 @@ int rows_set_columns(struct channel *ch, const struct table_columns *columns)
 		if (rows->schema)
 			bind_decoders(ch, columns, values);
 	}
+	if (rows->schema)
+		err = check_value_columns(ch, values);
 	json_decref(values);
 	json_decref(rows->columns);
 	rows->columns = all;
@@ -296,5 +311,5 @@ int rows_set_columns(struct channel *ch, const struct table_columns *columns)
 	if (!rows->schema)
 		return status_fail(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_UNUSABLE);
 	find_time_column(ch);
-	return OK;
+	return err;
 }

@@ -157,6 +157,8 @@ static int add_next(struct group *g, const struct decoding *value)
 	if (value) {
 		decoded.value = value->row;
 		decoded.type = value->type;
+		decoded.unstored = value->unstored;
+		decoded.bypassed = value->bypassed;
 	}
 	return rows_add_decoded(g->ch, g->partition, record, &decoded);
 }
@@ -218,6 +220,21 @@ static int add_records(struct group *g)
 	return err;
 }
 
+/* As a dead letter, a tombstone would leave its key in every view of the latest rows. */
+static bool must_relax_columns(const struct group *g, size_t n)
+{
+	const struct channel *ch = g->ch;
+
+	if (json_array_size(ch->rows.relaxed_columns) == 0)
+		return false;
+	if (!ch->settings->may_evolve || ch->destination->has_identifiers)
+		return false;
+	for (size_t i = g->done; i < n; i++)
+		if (g->records[i].value.len < 0)
+			return true;
+	return false;
+}
+
 int rows_add(struct channel *ch, int32_t partition, const struct batch_record *records, size_t n, size_t *ret_n)
 {
 	struct group g = { ch, partition, records, .done = 0 };
@@ -226,6 +243,12 @@ int rows_add(struct channel *ch, int32_t partition, const struct batch_record *r
 	must(n <= ROWS_GROUP_MAX);
 	ch->rows.wait = ROWS_NO_WAIT;
 	while (err == OK && g.done < n && ch->rows.wait == ROWS_NO_WAIT) {
+		if (must_relax_columns(&g, n)) {
+			struct table_columns wanted = { json_incref(ch->rows.relaxed_columns), ch->rows.last_id };
+
+			err = evolve_columns(ch, &wanted);
+			continue;
+		}
 		err = decode_keys(&g, n);
 		if (err == OK)
 			err = add_records(&g);

@@ -83,7 +83,13 @@ struct decoding {
 	bool is_unfit;			/* nothing is wrong with the value, but the table has no column that holds it */
 	const char *type;		/* with a row: the name of its record or message; NULL or "": it has none */
 	bool is_alternative;		/* its schema is a choice among several types */
+	/* With a row, the path of one such field, or NULL: */
+	const char *unstored;		/* it has a value, and no column */
+	const char *bypassed;		/* its value is in another column than the one of its name */
 };
+
+/* A member that a column may have in memory: the names that it had before, and by which fields still find it. */
+#define COLUMN_FORMER_NAMES "former-names"
 
 struct table_columns {
 	json_t *fields;			/* lake/row.h: those that come from values */

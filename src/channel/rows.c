@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/utf8.h"
 #include "channel/channel_in.h"
 #include "channel/key_template.h"
 #include "channel/letters.h"
@@ -35,6 +36,7 @@ void rows_release(struct rows *rows)
 {
 	parquet_schema_free(rows->schema);
 	json_decref(rows->columns);
+	json_decref(rows->relaxed_columns);
 	buf_release(&rows->row);
 	buf_release(&rows->absent_values);
 	mem_free(rows->decodings);
@@ -225,6 +227,30 @@ int rows_reject(struct channel *ch, int32_t partition, const struct batch_record
 	return ch->rows.is_retrying ? OK : letters_add_record(ch, partition, record, reason);
 }
 
+static void note_finding(const struct channel *ch, struct finding *finding, const char *path)
+{
+	finding->time_ms = channel_wall_ms(ch);
+	finding->text[utf8_copy_valid(str_of(path), sizeof finding->text - 1, finding->text)] = 0;
+}
+
+/* The owner's queries know only the owner's columns. In the channel's own table, second columns are the rule. */
+static void note_findings(struct channel *ch, const struct decoded *decoded)
+{
+	const struct rows *rows = &ch->rows;
+
+	if (decoded->unstored)
+		note_finding(ch, &ch->next.unstored, decoded->unstored);
+	if (!ch->destination->has_owners_columns)
+		return;
+	if (decoded->bypassed)
+		note_finding(ch, &ch->next.bypassed, decoded->bypassed);
+	if (ch->settings->converter == CONVERTER_SCHEMA || rows->value_columns_n == 0)
+		return;
+	const json_t *first = json_array_get(rows->columns, json_array_size(rows->columns) - rows->value_columns_n);
+
+	note_finding(ch, &ch->next.bypassed, json_string_value(json_object_get(first, "name")));
+}
+
 int rows_add_decoded(struct channel *ch, int32_t partition, const struct batch_record *record,
 		     const struct decoded *decoded)
 {
@@ -236,5 +262,6 @@ int rows_add_decoded(struct channel *ch, int32_t partition, const struct batch_r
 	if (!convert_record(ch, &place, record, decoded, &key, why))
 		return rows_reject(ch, partition, record, why);
 	ch->next.rows++;
+	note_findings(ch, decoded);
 	return files_add(ch, key, &place, bytes_of_buf(&ch->rows.row));
 }

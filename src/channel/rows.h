@@ -19,6 +19,7 @@ struct rows {
 	json_t *columns;		/* the same */
 	size_t value_columns_n;		/* those others */
 	struct buf absent_values;	/* what those are in a row without a value */
+	json_t *relaxed_columns;	/* those of them that refuse such a row, as optional ones */
 	uint64_t version;		/* counts the calls of rows_set_columns() */
 	/* These own columns are added when a record needs them. They follow the other own ones. */
 	bool has_type_column, lacks_type_column;	/* neither, if a column of values has its name */
@@ -37,6 +38,7 @@ struct rows {
 struct decoded {			/* each is null if the record has none, or none with a schema */
 	struct bytes key, value;
 	const char *type;
+	const char *unstored, *bypassed;	/* as in struct decoding */
 };
 
 /* key_template is NULL for Iceberg. */

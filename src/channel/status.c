@@ -44,6 +44,11 @@ static const struct {
 	[CHANNEL_OFFSETS_MISSED] = { "offsets_missed",
 		"The dead letters name all such offsets. Keep the records for longer than the channel may lag." },
 	[CHANNEL_DEAD_LETTERS] = { "dead_letters", "Each dead letter has its record and the reason." },
+	[CHANNEL_VALUES_NOT_STORED] = { "values_not_stored",
+		"Add the column to the table, or create the channel again with evolution. Earlier rows lack them." },
+	[CHANNEL_COLUMN_BYPASSED] = { "column_bypassed",
+		"Queries of that column miss these rows. Give it the field's name and type, and the channel a schema. "
+		"The manual's page \"The columns of a channel's table\" has the steps." },
 	[CHANNEL_TOPIC_REPLACED] = { "topic_replaced",
 		"Resume the channel: from the earliest offsets if the topic is new, or from the time of its restore." },
 	[CHANNEL_TOPIC_TRUNCATED] = { "topic_truncated",
@@ -156,6 +161,24 @@ static void list_losses(struct channel *ch, json_t *list)
 	}
 }
 
+static void list_findings(struct channel *ch, json_t *list)
+{
+	const struct finding *unstored = &ch->base.unstored, *bypassed = &ch->base.bypassed;
+	char message[CHANNEL_WHY_BYTES];
+
+	if (unstored->time_ms > 0 && channel_wall_ms(ch) - unstored->time_ms < GAP_SHOWN_MS) {
+		(void)snprintf(message, sizeof message, "values of the field %s were left out, since it had no column",
+			       unstored->text);
+		add_problem(list, CHANNEL_VALUES_NOT_STORED, message, unstored->time_ms);
+	}
+	if (bypassed->time_ms > 0 && channel_wall_ms(ch) - bypassed->time_ms < GAP_SHOWN_MS) {
+		(void)snprintf(message, sizeof message,
+			       "the table's column for %s has stayed null, and the values are in another one",
+			       bypassed->text);
+		add_problem(list, CHANNEL_COLUMN_BYPASSED, message, bypassed->time_ms);
+	}
+}
+
 static void add_lag(const struct channel *ch, json_t *status)
 {
 	int64_t lag = 0, freshness_ms = 0;
@@ -210,6 +233,7 @@ void status_report(struct channel *ch)
 	const char *token = NULL;
 
 	list_losses(ch, list);
+	list_findings(ch, list);
 	if (is_suspended)
 		state = "SUSPENDED";
 	if (is_suspended && s->concerns[CONCERN_DESTINATION].problem != CHANNEL_DESTINATION_UNUSABLE)

@@ -8,6 +8,7 @@
 #include "lake/row.h"
 #include "schema/protocol.h"
 
+#define NAME_SEPARATORS "_-. "
 #define SECOND_MARK "__"		/* between the name of a column and the type of its second */
 
 struct evolution {
@@ -52,7 +53,45 @@ static int find_exactly(const json_t *columns, const char *name)
 	return -1;
 }
 
-int columns_find(const json_t *columns, const char *name)
+enum likeness { LIKE_NOTHING, LIKE_FORMER_NAME, LIKE_PRESENT_NAME };
+
+/* Engines ignore case, and Trino and Athena store every name in lower case. */
+static enum likeness compare_names(const json_t *column, const char *name)
+{
+	const char *former;
+	json_t *value;
+
+	if (str_is_nocase(str_of(name), columns_get_name(column)))
+		return LIKE_PRESENT_NAME;
+	json_object_foreach(json_object_get(column, COLUMN_FORMER_NAMES), former, value)
+		if (str_is_nocase(str_of(name), former))
+			return LIKE_FORMER_NAME;
+	return LIKE_NOTHING;
+}
+
+/* The only column that is so like the name, unless another field is as like it; otherwise -1. */
+static int find_alike(const json_t *columns, const json_t *fields, const char *name, enum likeness likeness)
+{
+	int found = -1;
+
+	for (size_t i = 0; i < json_array_size(columns); i++) {
+		if (compare_names(json_array_get(columns, i), name) != likeness)
+			continue;
+		if (found >= 0)
+			return -1;
+		found = (int)i;
+	}
+	for (size_t i = 0; found >= 0 && i < json_array_size(fields); i++) {
+		const char *other = columns_get_name(json_array_get(fields, i));
+		const json_t *column = json_array_get(columns, (size_t)found);
+
+		if (strcmp(other, name) != 0 && compare_names(column, other) >= likeness)
+			return -1;
+	}
+	return found;
+}
+
+int columns_find(const json_t *columns, const json_t *fields, const char *name)
 {
 	int index = find_exactly(columns, name);
 
@@ -60,9 +99,28 @@ int columns_find(const json_t *columns, const char *name)
 		return index;
 	json_t *second = make_second_name(name);
 
-	index = find_exactly(columns, json_string_value(second));
+	/* A field that has got a column with a suffix keeps it, since queries may use that one by now. */
+	index = find_alike(columns, NULL, json_string_value(second), LIKE_PRESENT_NAME);
+	if (index < 0)
+		index = find_alike(columns, fields, name, LIKE_PRESENT_NAME);
+	if (index < 0)
+		index = find_alike(columns, fields, json_string_value(second), LIKE_FORMER_NAME);
+	if (index < 0)
+		index = find_alike(columns, fields, name, LIKE_FORMER_NAME);
 	json_decref(second);
 	return index;
+}
+
+bool columns_look_alike(const char *a, const char *b)
+{
+	for (;; a++, b++) {
+		a += strspn(a, NAME_SEPARATORS);
+		b += strspn(b, NAME_SEPARATORS);
+		if (ascii_lower(*a) != ascii_lower(*b))
+			return false;
+		if (!*a)
+			return true;
+	}
 }
 
 /* Such as list_decimal_12_4. A time that its column does not hold stays the number or the string that it was. */
@@ -103,7 +161,7 @@ static json_t *name_second_column(const json_t *column, const json_t *type, enum
 int columns_find_second(const json_t *columns, const json_t *column, const json_t *type, enum column_fit fit)
 {
 	json_t *name = name_second_column(column, type, fit);
-	int index = columns_find(columns, json_string_value(name));
+	int index = columns_find(columns, NULL, json_string_value(name));
 
 	json_decref(name);
 	return index;
@@ -211,7 +269,7 @@ static int refuse(struct evolution *e, const char *reason, const char *name)
 static int ensure_column(struct evolution *e, json_t *columns, const json_t *fields, const char *name, int depth,
 			 json_t **ret)
 {
-	int index = columns_find(columns, name);
+	int index = columns_find(columns, fields, name);
 
 	if (index >= 0) {
 		*ret = json_array_get(columns, (size_t)index);
@@ -269,7 +327,7 @@ static int evolve_fields(struct evolution *e, json_t *columns, const json_t *fie
 		const json_t *field = json_array_get(fields, i);
 		bool is_needed = e->with_all || !json_is_true(json_object_get(field, SCHEMA_ON_DEMAND));
 
-		if (!is_needed && columns_find(columns, columns_get_name(field)) < 0)
+		if (!is_needed && columns_find(columns, fields, columns_get_name(field)) < 0)
 			continue;
 		int error = evolve_field(e, columns, fields, field, depth);
 

@@ -13,8 +13,10 @@
 
 /* Of a field or a column; "" if it has none. */
 const char *columns_get_name(const json_t *field);
-/* The index of the column for the field of this name, or -1. */
-int columns_find(const json_t *columns, const char *name);
+/* The index of the column for the field of this name, or -1. `fields` are those of its struct, or NULL. */
+int columns_find(const json_t *columns, const json_t *fields, const char *name);
+/* Whether a person would take them for one name, as order_id and orderId. */
+bool columns_look_alike(const char *a, const char *b);
 /*
  * The index of the column beside `column` that takes the values of this type which that one does not hold, or -1.
  * `fit` says how the type fits `column`.

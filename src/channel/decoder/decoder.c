@@ -198,6 +198,7 @@ static int project_row(const struct call *call, size_t index, const struct layou
 	call->values[index].row = row;
 	call->values[index].type = layout->type;
 	call->values[index].is_alternative = layout->is_alternative;
+	call->values[index].unstored = call->values[index].bypassed = NULL;
 	if (projection_is_identity(layout->projection))
 		return OK;
 	pending->result = AS_PROJECTED;
@@ -205,8 +206,10 @@ static int project_row(const struct call *call, size_t index, const struct layou
 	int error = projection_apply(layout->projection, row, &d->results, call->why);
 
 	call->values[index].row.len = (int32_t)(d->results.len - pending->start);
-	if (error == OK)
+	if (error == OK) {
+		projection_get_findings(layout->projection, &call->values[index]);
 		return OK;
+	}
 	d->results.len = pending->start;
 	d->results.bad = false;
 	if (error != E_BAD && d->may_evolve && propose_columns(call, layout, error) == E_CONFLICT)

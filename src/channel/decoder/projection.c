@@ -38,6 +38,8 @@ struct step {				/* a value of the schema */
 	bool is_required;
 	bool is_copied;			/* with all its parts */
 	bool may_demand;		/* it is on demand, and has no column */
+	bool is_bypass;			/* it leaves a column null that seems to be meant for it */
+	char *path;			/* of a field, once it has been needed */
 	struct step *parts;
 	size_t parts_n;
 	struct step *second;		/* to the column for the values that `to` does not hold; may be NULL */
@@ -53,12 +55,14 @@ struct projection {
 	json_t *fields;
 	struct step root;
 	const json_t *misfit;
+	const char *unstored, *bypassed;
 };
 
 struct output {
 	struct buf *row;
 	char *why;
 	const json_t *misfit;
+	const char *unstored, *bypassed;
 };
 
 /* NOLINTBEGIN(misc-no-recursion): at most ROW_DEPTH_MAX deep */
@@ -106,6 +110,8 @@ static int plan_missing_columns(struct step *step, const json_t *columns, char *
 		struct target *target = &step->targets[i];
 
 		step->is_copied &= target->source == (int)i;
+		for (size_t k = 0; target->source < 0 && k < step->parts_n; k++)
+			step->parts[k].is_bypass |= columns_look_alike(step->parts[k].name, columns_get_name(column));
 		if (target->source >= 0 || column_default_put(column, &target->absent) || !is_required(column))
 			continue;
 		(void)snprintf(reason, sizeof reason, "the table requires the column %.200s, which the schema lacks",
@@ -136,11 +142,12 @@ static int plan_way(struct step *step, size_t source, struct step *way, const js
 	return plan_value(way, json_object_get(way->field, "type"), json_object_get(column, "type"), depth + 1, why);
 }
 
-static int plan_field(struct step *step, size_t source, const json_t *columns, int depth, char *why)
+static int plan_field(struct step *step, size_t source, const json_t *fields, const json_t *columns, int depth,
+		      char *why)
 {
 	struct step *part = &step->parts[source];
 	const json_t *type = json_object_get(part->field, "type");
-	int first = columns_find(columns, part->name), second = -1;
+	int first = columns_find(columns, fields, part->name), second = -1;
 
 	if (first < 0) {
 		part->may_demand = json_is_true(json_object_get(part->field, SCHEMA_ON_DEMAND));
@@ -156,6 +163,7 @@ static int plan_field(struct step *step, size_t source, const json_t *columns, i
 		return plan_way(step, source, part, columns, first, depth, why);
 	step->is_copied = false;
 	if (fit == FITS_NEVER) {
+		part->is_bypass = true;
 		if (claim_column(step, source, first, NULL, why) != OK)
 			return E_BAD;
 		return plan_way(step, source, part, columns, second, depth, why);
@@ -182,7 +190,7 @@ static int plan_struct(struct step *step, const json_t *fields, const json_t *co
 
 		part->field = json_array_get(fields, i);
 		part->name = columns_get_name(part->field);
-		if (plan_field(step, i, columns, depth, why) != OK)
+		if (plan_field(step, i, fields, columns, depth, why) != OK)
 			return E_BAD;
 		step->is_copied &= part->is_copied && !part->is_required;
 	}
@@ -248,6 +256,7 @@ static void release_step(struct step *step)
 	for (size_t i = 0; i < step->columns_n; i++)
 		buf_release(&step->targets[i].absent);
 	mem_free(step->parts);
+	mem_free(step->path);
 	mem_free(step->second);
 	mem_free(step->targets);
 	mem_free(step->slots);
@@ -352,10 +361,33 @@ static __int128 read_exact(struct column_type type, const uint8_t *p)
 	return large;
 }
 
+/* Finds the decimal with the fewest places that gives this double, as 12.3 does. With 15 digits there is only one. */
+static bool find_decimal(const uint8_t *p, __int128 *ret, int *ret_scale)
+{
+	double number, factor = 1;
+
+	memcpy(&number, p, sizeof number);
+	for (*ret_scale = 0; *ret_scale <= DBL_DIG && fabs(number * factor) < 1e15; ++*ret_scale) {
+		int64_t digits = (int64_t)(number * factor + (number < 0 ? -0.5 : 0.5));
+
+		*ret = digits;
+		if ((double)digits / factor == number)
+			return true;
+		factor *= 10;
+	}
+	return false;
+}
+
 static bool put_exact(const struct step *step, const uint8_t *p, struct buf *out)
 {
-	__int128 number = read_exact(step->from, p);
-	int more_places = step->to.scale - step->from.scale;
+	int scale = step->from.scale;
+	__int128 number;
+
+	if (step->from.kind != COLUMN_DOUBLE)
+		number = read_exact(step->from, p);
+	else if (!find_decimal(p, &number, &scale))
+		return false;
+	int more_places = step->to.scale - scale;
 
 	/* Clang calls a function of its own runtime library for __builtin_mul_overflow() on this type. */
 	if (more_places > 0) {
@@ -502,10 +534,19 @@ static const struct step *choose_way(const struct step *part, struct bytes value
 	return part->second;
 }
 
+static const char *get_path(struct step *step)
+{
+	char path[CHANNEL_WHY_BYTES] = "";
+
+	if (!step->path)
+		step->path = mem_strdup(path, (size_t)print_path(step, path));
+	return step->path;
+}
+
 static int take_fields(const struct step *step, struct bytes rest, struct output *out)
 {
 	for (size_t i = 0; i < step->parts_n; i++) {
-		const struct step *part = &step->parts[i];
+		struct step *part = &step->parts[i];
 		struct slot *slot = &step->slots[i];
 
 		if (!take_value(part, &rest, &slot->value))
@@ -515,6 +556,12 @@ static int take_fields(const struct step *step, struct bytes rest, struct output
 			return E_CONFLICT;
 		}
 		slot->step = choose_way(part, slot->value, out);
+		if (slot->value.p[0] == ROW_NULL)
+			continue;
+		if (part->to.kind == COLUMN_UNKNOWN)
+			out->unstored = get_path(part);
+		else if (part->is_bypass || slot->step != part)
+			out->bypassed = get_path(part);
 	}
 	return rest.len > 0 ? refuse(step, out->why, "the decoded row is too long") : OK;
 }
@@ -583,10 +630,12 @@ static int put_value(const struct step *step, struct bytes value, struct output 
 
 int projection_apply(struct projection *projection, struct bytes row, struct buf *out, char *why)
 {
-	struct output output = { out, why, NULL };
+	struct output output = { .row = out, .why = why };
 	int error = put_fields(&projection->root, row, &output);
 
 	projection->misfit = output.misfit;
+	projection->unstored = output.unstored;
+	projection->bypassed = output.bypassed;
 	if (error == OK && out->bad)
 		return refuse(&projection->root, why, "its row is too large");
 	return error;
@@ -595,4 +644,10 @@ int projection_apply(struct projection *projection, struct bytes row, struct buf
 const json_t *projection_get_misfit(const struct projection *projection)
 {
 	return projection->misfit;
+}
+
+void projection_get_findings(const struct projection *projection, struct decoding *ret)
+{
+	ret->unstored = projection->unstored;
+	ret->bypassed = projection->bypassed;
 }

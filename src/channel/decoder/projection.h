@@ -25,5 +25,7 @@ bool projection_drops_all(const struct projection *projection);
 int projection_apply(struct projection *projection, struct bytes row, struct buf *out, char *why);
 /* After E_RANGE: the field of that value. */
 const json_t *projection_get_misfit(const struct projection *projection);
+/* After OK: sets `unstored` and `bypassed`, which are valid as long as the projection. */
+void projection_get_findings(const struct projection *projection, struct decoding *ret);
 
 #endif

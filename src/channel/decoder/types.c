@@ -141,9 +141,17 @@ static bool is_real(enum column_kind kind)
 	return kind == COLUMN_FLOAT || kind == COLUMN_DOUBLE;
 }
 
+/* A column without a zone has the time in UTC, as Iceberg's sink writes it. */
+static bool are_timestamps(enum column_kind a, enum column_kind b)
+{
+	return (a == COLUMN_TIMESTAMP || a == COLUMN_TIMESTAMPTZ) && (b == COLUMN_TIMESTAMP || b == COLUMN_TIMESTAMPTZ);
+}
+
 bool columns_have_same_form(struct column_type from, struct column_type to)
 {
 	if (from.kind == COLUMN_STRING && to.kind == COLUMN_BINARY)
+		return true;
+	if (are_timestamps(from.kind, to.kind))
 		return true;
 	return from.kind == to.kind && from.bytes == to.bytes && from.scale == to.scale &&
 	       from.precision <= to.precision;
@@ -152,6 +160,10 @@ bool columns_have_same_form(struct column_type from, struct column_type to)
 static bool may_convert(struct column_type from, struct column_type to)
 {
 	if (from.time_kind != COLUMN_UNKNOWN && from.time_kind == to.kind)
+		return true;
+	if (are_timestamps(from.time_kind, to.kind))
+		return true;
+	if (from.kind == COLUMN_DOUBLE && to.kind == COLUMN_DECIMAL)
 		return true;
 	if (is_exact_number(from.kind) && is_exact_number(to.kind))
 		return true;

@@ -83,10 +83,8 @@ int64_t metadata_count_rows(const json_t *snapshot)
 	return rows;
 }
 
-bool metadata_has_rows_with_column(const json_t *table, const char *name)
+static bool has_column(const json_t *table, int64_t schema_id, const char *name)
 {
-	const json_t *current = metadata_find_snapshot(table, metadata_get_current_id(table));
-	int64_t schema_id = metadata_get_number(current, "schema-id", -1);
 	const json_t *fields = json_object_get(find_by_id(json_object_get(table, "schemas"), "schema-id", schema_id),
 					       "fields");
 
@@ -94,6 +92,18 @@ bool metadata_has_rows_with_column(const json_t *table, const char *name)
 		if (str_is(json_member_str(json_array_get(fields, i), "name"), name))
 			return true;
 	return false;
+}
+
+bool metadata_was_made_without(const json_t *table, const char *name)
+{
+	return !has_column(table, 0, name);
+}
+
+bool metadata_has_rows_with_column(const json_t *table, const char *name)
+{
+	const json_t *current = metadata_find_snapshot(table, metadata_get_current_id(table));
+
+	return has_column(table, metadata_get_number(current, "schema-id", -1), name);
 }
 
 /* ---- the properties for writers ---- */

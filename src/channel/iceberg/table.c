@@ -210,7 +210,7 @@ static json_t *make_schema_request(const struct channel *ch, const struct table_
 			id = used + 1;
 	}
 	json_object_set_new(schema, "schema-id", json_integer(id));
-	json_object_set(schema, "fields", columns->fields);
+	json_object_set_new(schema, "fields", names_strip_columns(columns->fields));
 	table_add_update(request, json_pack("{ss so si}", "action", "add-schema", "schema", schema, "last-column-id",
 					    columns->last_id));
 	table_add_update(request, json_pack("{ss si}", "action", "set-current-schema", "schema-id", -1));
@@ -260,7 +260,7 @@ static int ensure_own_columns(struct channel *ch)
 	for (;;) {
 		struct table_columns columns = get_columns(table_of(ch));
 
-		columns.fields = json_copy(columns.fields);
+		columns.fields = names_list_columns(table_of(ch)->metadata, &ch->next);
 		bool has_added = rows_add_own_columns(ch, &columns);
 		int err = has_added ? change_columns(ch, &columns) : OK;
 
@@ -290,9 +290,13 @@ static int bind_table(struct channel *ch)
 	json_decref(table->spec);
 	table->schema = json_incref(metadata_get_schema(table->metadata));
 	table->spec = json_incref(metadata_get_spec(table->metadata));
-	struct table_columns columns = get_columns(table);
+	destination->has_owners_columns = metadata_was_made_without(table->metadata, ROWS_OFFSET_COLUMN);
+	destination->has_identifiers = json_array_size(json_object_get(table->schema, "identifier-field-ids")) > 0;
+	struct table_columns columns = { names_list_columns(table->metadata, &ch->next), get_columns(table).last_id };
 
-	return rows_set_columns(ch, &columns);
+	err = rows_set_columns(ch, &columns);
+	json_decref(columns.fields);
+	return err;
 }
 
 static int evolve_table(struct channel *ch, const struct table_columns *wanted)

@@ -59,6 +59,13 @@ int table_refresh(struct channel *ch);
 /* One attempt. Returns a port's error, or E_BAD for a damaged list, with ch->why. */
 int table_read_list(struct channel *ch, const char *url, struct manifest_list *list);
 
+/* ---- names.c. These return new arrays. ---- */
+
+/* The columns of the current schema, with their former names, which it also notes in the progress. */
+json_t *names_list_columns(const json_t *table, struct progress *progress);
+/* The same columns as a catalog takes them. */
+json_t *names_strip_columns(const json_t *columns);
+
 /* ---- stored.c ---- */
 
 /* One attempt. *ret starts zeroed. Returns a bucket's error, or E_BAD for a damaged progress, with ch->why. */

@@ -156,10 +156,27 @@ Test(evolution, a_column_that_the_schema_lacks_gets_its_write_default)
 Test(evolution, a_field_keeps_its_column_among_names_that_differ_in_case)
 {
 	expect_text(decode_avro(RECORD(FIELD("id", "int")), DATA("\2")), "{'id':1}");
-	expect_text(decode_avro(RECORD(FIELD("ID", "int")), DATA("\2")), "{'ID_60ba':1}");
+	expect_text(decode_avro(RECORD(FIELD("ID", "int")), DATA("\2")), "{'id':1}");
 	expect_text(decode_avro(RECORD(FIELD("ID", "int") "," FIELD("id", "int")), DATA("\2\4")),
 		    "{'id':2,'ID_60ba':1}");
+	expect_text(decode_avro(RECORD(FIELD("ID", "int")), DATA("\2")), "{'ID_60ba':1}");
 	cr_expect(bed.evolutions == 2);
+}
+
+Test(evolution, a_field_follows_its_renamed_column_unless_another_field_has_the_new_name)
+{
+	bed_set_table("[{'id':1,'name':'total','former-names':{'sum':true},'required':false,'type':'int'}]", true);
+	expect_text(decode_avro(RECORD(FIELD("Sum", "int")), DATA("\2")), "{'total':1}");
+	expect_text(decode_avro(RECORD(FIELD("sum", "int") "," FIELD("total", "int")), DATA("\2\4")),
+		    "{'total':2,'sum':1}");
+}
+
+Test(evolution, a_time_goes_to_either_kind_of_timestamp)
+{
+	bed_set_table("[" COLUMN("a", "timestamp") "]", false);
+	expect_text(decode_field("{'type':'long','logicalType':'timestamp-millis'}", DATA("\6")), "{'a':3000}");
+	bed_set_table("[" COLUMN("a", "timestamptz") "]", false);
+	expect_text(decode_field(DEBEZIUM("long", "Timestamp"), DATA("\6")), "{'a':3000}");
 }
 
 Test(evolution, no_column_has_the_name_of_a_partition_field)
@@ -197,6 +214,10 @@ Test(evolution, a_value_is_converted_only_exactly)
 		CASE("float", "double", "\1\0\0\0\0\0\xf8\x3f", INEXACT),
 		CASE("double", "long", "\6", "{'a':3.0}"),
 		CASE("double", "long", "\xfe\xff\xff\xff\xff\xff\xff\xff\xff\1", INEXACT),
+		CASE("decimal(5,2)", "double", "\x9a\x99\x99\x99\x99\x99\x28\xc0", "{'a':-1230}"),
+		CASE("decimal(5,2)", "double", "\x9b\x99\x99\x99\x99\x99\x28\x40", INEXACT),
+		CASE("decimal(5,0)", "double", "\0\0\0\0\0\0\xf8\x3f", INEXACT),
+		CASE("decimal(5,2)", "double", "\0\0\0\0\0\0\xf8\x7f", INEXACT),
 		CASE("binary", "string", "\2a", "{'a':'0x61'}"),
 		CASE("string", "bytes", "\2a", "{'a':'a'}"),
 		CASE("string", "bytes", "\2\xff", INEXACT),
