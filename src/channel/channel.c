@@ -9,11 +9,9 @@
  *
  * A suspension is no state of its own. The channel goes on looking, and so notices when its cause has gone.
  */
-#include <stdio.h>
-
 #include "base/minmax.h"
 #include "base/mutant.h"
-#include "channel/channel_in.h"
+#include "channel/group.h"
 #include "channel/iceberg/table.h"
 #include "channel/objects.h"
 
@@ -32,24 +30,38 @@ struct runner {
 
 /* ---- the group ---- */
 
-static void commit_to_group(struct runner *r)
+/* Marks, or a missing note, may be all that tells of a restore or a new topic. A commit would wipe that out. */
+static bool must_check_history(const struct channel *ch, const struct group_view *group)
+{
+	if (!group->is_readable || mutant(OVERWRITES_MARKS))
+		return false;
+	if (group->marks == 0 && strcmp(group->series, ch->base.series) == 0)
+		return false;
+	return !ch->has_checked_history || ch->checked_marks != group->marks;
+}
+
+/* A failure stops no record, unless it leaves marks that could be taken for those of a later restore. */
+static int commit_to_group(struct runner *r)
 {
 	struct channel *ch = &r->ch;
-	size_t n = min(ch->base.positions_n, (size_t)ch->topic.partitions);
-	int64_t *offsets = mem_alloc(n * sizeof *offsets);
-	char note[SOURCE_NOTE_BYTES];
+	struct group_view group;
+	int err = group_read(ch, &group);
+	bool may_have_marks = err != OK || group.marks != 0;
 
-	for (size_t i = 0; i < n; i++)
-		offsets[i] = ch->base.positions[i].next;
-	(void)snprintf(note, sizeof note, "%s/%s", ch->settings->id, ch->base.series);
-	int err = ch->ports.source->calls->commit_offsets(ch->ports.source, offsets, n, note, ch->why);
-
-	mem_free(offsets);
+	r->doubts_history = must_check_history(ch, &group);
+	group_release(&group);
+	if (r->doubts_history)
+		return E_CONFLICT;
+	if (err == OK)
+		err = group_commit(ch);
 	r->group_due_ms = channel_now_ms(ch) + (err == OK ? GROUP_INTERVAL_MS : GROUP_RETRY_MS);
+	if (err == OK)
+		ch->has_checked_history = false;
 	if (err == OK || ch->status.concerns[CONCERN_CLUSTER].problem != CHANNEL_NO_PROBLEM)
 		status_clear(ch, CONCERN_GROUP);
 	else
 		(void)status_fail(ch, CONCERN_GROUP, CHANNEL_GROUP_UNWRITABLE);
+	return err != OK && may_have_marks && ch->base.generation == ch->base.number ? E_AGAIN : OK;
 }
 
 /* ---- opening ---- */
@@ -74,7 +86,9 @@ static int open_destination(struct runner *r)
 	ch->base = stored.progress;
 	ch->last_number = stored.last_number;
 	ch->channels_n = stored.channels_n;
-	ch->status.has_started = true;
+	ch->others = stored.others;
+	/* Otherwise it is not active before the checks that may refuse a start or a resumption. */
+	ch->status.has_started |= described != OK;
 	delivery_begin(ch);
 	reading_note_commit(ch);
 	if (!mutant(FORGETS_UNPUBLISHED))
@@ -92,9 +106,10 @@ static int open_channel(struct runner *r)
 
 	if (err == OK)
 		err = ch->destination->calls->bind(ch);
+	if (err == OK)
+		err = takeover_check(ch);
 	if (err != OK)
 		return err;
-	ch->status.has_started = true;
 	status_clear(ch, CONCERN_START);
 	status_clear(ch, CONCERN_DESTINATION);
 	status_clear(ch, CONCERN_COMMIT);
@@ -111,10 +126,13 @@ static int open_channel(struct runner *r)
 		err = history_check(ch);
 	if (err != OK)
 		return err;
-	r->doubts_history = false;
 	status_clear(ch, CONCERN_HISTORY);
 	reading_restart(ch, false);
-	commit_to_group(r);
+	err = commit_to_group(r);
+	if (err != OK)
+		return err;
+	ch->status.has_started = ch->has_opened = true;
+	status_drop_plan(ch);
 	status_report(ch);
 	return OK;
 }
@@ -175,8 +193,7 @@ static int commit(struct runner *r)
 		return err;
 	r->loaded_ms = channel_now_ms(&r->ch);
 	status_report(&r->ch);
-	commit_to_group(r);
-	return OK;
+	return commit_to_group(r);
 }
 
 /* The table is loaded first, since its owner may just have added the columns that the letters need. */
@@ -226,8 +243,8 @@ static int deliver(struct runner *r)
 	if (err != OK || channel_is_stopping(ch))
 		return err == OK ? E_CLOSED : err;
 	if (channel_now_ms(ch) >= r->group_due_ms)
-		commit_to_group(r);
-	if (ch->due_ms == 0)
+		err = commit_to_group(r);
+	if (err == OK && ch->due_ms == 0)
 		err = tend_destination(r, commits);
 	if (err != OK || ch->due_ms > 0)
 		return err;
@@ -260,6 +277,7 @@ void channel_run(const struct channel_settings *settings, const struct channel_p
 	status_report(ch);
 	ch->destination->calls->end_delivery(ch);
 	ch->destination->calls->free(ch->destination);
+	status_drop_plan(ch);
 	files_release(&ch->files);
 	rows_release(&ch->rows);
 	reading_release(&ch->reading);

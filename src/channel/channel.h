@@ -25,8 +25,8 @@ struct channel_ports {
 	struct catalog *catalog;	/* only for Iceberg */
 	struct decoder *decoder;	/* only with CONVERTER_SCHEMA */
 	struct decoder *key_decoder;	/* NULL: keys are not decoded */
-	/* Only with START_AT_GROUP: the topic with that group, and for Iceberg the control topic of its sink. */
-	struct source *start_group, *control_topic;
+	/* The topic with the login for other writers' groups, and the control topic of Iceberg's sink. */
+	struct source *other_groups, *control_topic;
 };
 
 /* Runs until is_stopping(), and then tries once to commit what it has read. */

@@ -18,24 +18,36 @@
 #include "channel/rows.h"
 #include "channel/status.h"
 
+/* What others have done to the destination since the commit of its progress. */
+struct other_writers {
+	bool may_have_added;
+	bool has_unknown_rows;		/* it has grown, by commits whose snapshots have expired */
+	char sink_group[CHANNEL_NAME_MAX];	/* of Iceberg's sink, if that has committed; otherwise "" */
+	int64_t sink_sequence;		/* of its last commit */
+};
+
 /* What load() finds. It starts zeroed. */
 struct stored {
 	struct progress progress;	/* number 0: there is none */
 	/* The highest number that was ever committed. After a rollback of the table it is above the progress's. */
 	int64_t last_number;
 	size_t channels_n;		/* the names under which the table has a progress */
+	struct other_writers others;
 
 	/* Without a progress: */
 	char lost_series[PROGRESS_ID_BYTES];	/* a trace shows that this one was here; or "" */
-	struct progress replaced;	/* that of a table which one with rows has replaced; number 0: none */
-	int64_t rows, rows_before;	/* of those two tables; -1: not known */
+	bool was_replaced;		/* otherwise a table with that trace was rolled back */
+	/* The table has all records of the first, and none beyond the second. Number 0: that is not known. */
+	struct progress least, most;
+	int64_t rows, rows_before;	/* now, and before a replacement; -1: not known */
 	char doubt_token[RESUME_TOKEN_BYTES];	/* not "": it has rows that may be the topic's records */
 };
 
 static inline void stored_release(struct stored *stored)
 {
 	progress_release(&stored->progress);
-	progress_release(&stored->replaced);
+	progress_release(&stored->least);
+	progress_release(&stored->most);
 }
 
 struct destination {
@@ -58,12 +70,12 @@ struct destination_calls {
 	 * channel's too, so load again. May be NULL.
 	 */
 	int (*inherit)(struct channel *ch, bool only_by_id);
-	/* After a load() that has found `replaced`, so that every later one does. */
+	/* After a load() that has found `was_replaced`, so that every later one does. */
 	void (*note_replacement)(struct channel *ch, const struct progress *last);
 	/* After that: makes the table, or checks the bucket. E_CONFLICT: load again. */
 	int (*prepare)(struct channel *ch);
 	/* Before a start at a group's offsets: whether the destination has all that they cover. May be NULL. */
-	int (*check_takeover)(struct channel *ch);
+	int (*check_takeover)(struct channel *ch, const char *group);
 	/* Before a delivery, while no file is open: calls rows_set_columns(). */
 	int (*bind)(struct channel *ch);
 	/* Stores these columns in place of those that came from values, and binds again. No file is open. */
@@ -85,8 +97,12 @@ struct channel {
 	struct destination *destination;
 
 	struct progress base;		/* as it is stored */
-	int64_t last_number;		/* this and the next: as in struct stored */
+	int64_t last_number;		/* this and the next two: as in struct stored */
 	size_t channels_n;
+	struct other_writers others;
+	bool has_opened;		/* this process has got as far as reading, at some time */
+	bool has_checked_history;	/* since its last commit to the group, which had these marks then */
+	uint32_t checked_marks;
 	struct progress next;		/* as it will be after the delivery */
 	int64_t due_ms;			/* when the delivery is to be committed; 0: it has nothing yet */
 
@@ -132,18 +148,33 @@ bool delivery_is_current(const struct channel *ch, const struct stored *stored);
 /* After a commit that has failed: OK if it is stored nevertheless, E_AGAIN if it may be repeated, or E_CONFLICT. */
 int delivery_find_outcome(const struct channel *ch, const struct stored *stored);
 
-/* ---- history.c ---- */
+/* ---- scan.c ---- */
+
+/* Returns the partition's next offset to fetch, or SOURCE_NO_OFFSET. */
+typedef int64_t scan_fn(void *ctx, const struct fetched *fetched);
+/* Fetches until no partition has an offset. It makes one attempt, and returns the source's error with ch->why. */
+int scan_topic(struct channel *ch, struct source *source, int64_t *offsets, size_t n, scan_fn *on_response, void *ctx);
+
+/* ---- resume/history.c ---- */
 
 /* Looks for each partition's last record. OK: the channel may go on. E_AGAIN: it is suspended, or cannot tell yet. */
 int history_check(struct channel *ch);
 /* Whether the settings resume a suspension of the present progress and topic. */
 bool history_is_resumed(const struct channel *ch);
-/* The offsets of a time, SOURCE_EARLIEST or SOURCE_LATEST, for each of the topic's partitions; mem_free() them. */
-int history_find_offsets(struct channel *ch, int64_t time_ms, struct offset_query **ret);
 /* Whether another channel's progress is about this topic. It overwrites ch->next. */
 int history_is_same_topic(struct channel *ch, const struct progress *other, bool *ret);
 
-/* ---- start.c ---- */
+/* ---- resume/undone.c ---- */
+
+/* A new string: the condition in SQL for the rows that restores have undone. NULL: there is none, or it is too long. */
+json_t *undone_format_condition(const struct progress *progress);
+
+/* ---- resume/takeover.c ---- */
+
+/* OK: ch->base has all of the topic's records that others have added to the destination. */
+int takeover_check(struct channel *ch);
+
+/* ---- resume/start.c ---- */
 
 /* Stores the first progress of a destination that has none. */
 int start_series(struct channel *ch, const struct stored *stored);

@@ -13,7 +13,7 @@
 enum own_column { OWN_PARTITION, OWN_OFFSET, OWN_TIMESTAMP, OWN_KEY, OWN_HEADERS, OWN_TOMBSTONE, OWN_VALUE };
 
 static const char *const own_names[] = {
-	"kafka_partition",
+	ROWS_PARTITION_COLUMN,
 	ROWS_OFFSET_COLUMN,
 	ROWS_TIMESTAMP_COLUMN,
 	"kafka_key",
@@ -77,6 +77,12 @@ bool rows_add_own_columns(const struct channel *ch, struct table_columns *column
 		if (column == OWN_HEADERS)
 			columns->last_id += HEADER_IDS;
 	}
+	/* Offsets alone no longer tell the rows apart, nor their order. */
+	bool repeats_offsets = ch->next.undone_rows || ch->next.first_generation > 0;
+
+	if (repeats_offsets && ch->settings->is_iceberg && !find_field(columns->fields, ROWS_GENERATION_COLUMN))
+		json_array_append_new(columns->fields,
+				      make_field(++columns->last_id, ROWS_GENERATION_COLUMN, json_string("long")));
 	return json_array_size(columns->fields) > before;
 }
 
@@ -225,12 +231,16 @@ static void sort_columns(struct channel *ch, const json_t *fields, json_t *own, 
 {
 	struct rows *rows = &ch->rows;
 	json_t *type_column = find_own_field(fields, TYPE_COLUMN, "string");
+	json_t *generation_column = find_own_field(fields, ROWS_GENERATION_COLUMN, "long");
 
+	rows->has_generation_column = generation_column != NULL;
 	rows->has_type_column = type_column != NULL;
 	rows->lacks_type_column = !find_field(fields, TYPE_COLUMN);
 	rows->key_column = find_own_field(fields, KEY_COLUMN, "struct");
 	for (enum own_column column = 0; column < count_own_columns(ch); column++)
 		json_array_append(own, find_field(fields, own_names[column]));
+	if (generation_column)
+		json_array_append(own, generation_column);
 	if (type_column)
 		json_array_append(own, type_column);
 	if (rows->key_column)

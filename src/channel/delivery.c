@@ -92,6 +92,9 @@ bool delivery_is_current(const struct channel *ch, const struct stored *stored)
 	/* After a commit and its rollback the progress is the same, but this delivery's number is taken. */
 	if (stored->last_number != ch->last_number)
 		return false;
+	/* A connector may have added the very records of this delivery. */
+	if (stored->others.sink_sequence > ch->others.sink_sequence)
+		return false;
 	bool begins_topic = ch->base.number == 0 || !uuid_eq(&ch->next.topic_id, &ch->base.topic_id);
 
 	/* Another name has begun at the same time, perhaps for the same topic. */

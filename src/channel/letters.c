@@ -74,6 +74,7 @@ static void put_origin(const struct channel *ch, struct buf *line)
 {
 	put_text(line, "series", ch->next.series);
 	put_number(line, "commit", ch->next.number);
+	put_number(line, "generation", ch->next.generation);
 	put_number(line, "receipts", ch->next.redelivered);
 }
 

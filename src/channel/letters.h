@@ -16,8 +16,8 @@ struct letter {				/* of one of those kinds; it is valid during the callback */
 	const char *topic_id;
 	int32_t partition;
 	int64_t offset;
-	const char *series;		/* NULL: an earlier release has written it, without the next two */
-	int64_t commit;
+	const char *series;		/* NULL: an earlier release has written it, without the next three */
+	int64_t commit, generation;
 	int64_t receipts;		/* that the channel had written before this letter */
 	struct batch_record record;	/* unless it is a receipt */
 };

@@ -98,6 +98,7 @@ static void read_origin(json_t *j, struct letter *ret)
 		return;
 	ret->series = series;
 	ret->commit = commit;
+	ret->generation = json_integer_value(json_object_get(j, "generation"));
 	ret->receipts = receipts;
 }
 

@@ -2,9 +2,11 @@
 noinst_LIBRARIES += src/channel/libchannel.a
 src_channel_libchannel_a_SOURCES = %D%/ports.h %D%/source.h %D%/key_template.c %D%/key_template.h \
 	%D%/settings.c %D%/settings.h %D%/progress.c %D%/progress.h %D%/channel.c %D%/channel.h %D%/channel_in.h \
-	%D%/delivery.c %D%/history.c %D%/reading.c %D%/reading.h %D%/batches.c %D%/rows.c %D%/rows.h %D%/columns.c \
+	%D%/delivery.c %D%/scan.c %D%/reading.c %D%/reading.h %D%/batches.c %D%/rows.c %D%/rows.h %D%/columns.c \
 	%D%/files.c %D%/files.h %D%/letters.c %D%/letters.h %D%/objects.c %D%/objects.h %D%/status.c %D%/status.h \
-	%D%/s3_destination.c %D%/start.c %D%/redelivery.c %D%/letters_reader.c %D%/decoding.c \
+	%D%/s3_destination.c %D%/group.c %D%/group.h %D%/redelivery.c %D%/letters_reader.c %D%/decoding.c \
+	%D%/resume/plan.c %D%/resume/plan.h %D%/resume/history.c %D%/resume/divergence.c %D%/resume/undone.c \
+	%D%/resume/start.c %D%/resume/takeover.c \
 	%D%/iceberg/table.c %D%/iceberg/table.h %D%/iceberg/append.c %D%/iceberg/maintenance.c \
 	%D%/iceberg/metadata.c %D%/iceberg/metadata.h %D%/iceberg/expiry.c %D%/iceberg/expiry.h %D%/iceberg/stored.c \
 	%D%/iceberg/snapshot.c %D%/iceberg/letters_tag.c %D%/iceberg/sink.c %D%/iceberg/names.c

@@ -10,7 +10,7 @@
 /* Hive, Athena and Spark skip directories that begin with an underscore. */
 #define STAGED_FORMAT "%s/_moldau/staged/%s-"
 #define NUMBER_FORMAT "%012lld"
-#define ORPHANS_AT_ONCE 1000
+#define LISTED_AT_ONCE 1000
 
 /* None in an S3 channel, so that a reader of all *.parquet below the prefix meets no staged object. */
 static const char *get_staged_extension(const struct channel *ch)
@@ -139,7 +139,7 @@ int objects_remove_orphans(struct channel *ch, const char *location)
 
 	(void)snprintf(prefix, sizeof prefix, STAGED_FORMAT, location, ch->base.series);
 	(void)snprintf(first_alive, sizeof first_alive, "%s" NUMBER_FORMAT, prefix, (long long)number);
-	int err = buckets->calls->list(buckets, prefix, ORPHANS_AT_ONCE, urls, ch->why);
+	int err = buckets->calls->list(buckets, prefix, LISTED_AT_ONCE, urls, ch->why);
 
 	for (size_t i = 0; err == OK && i < json_array_size(urls) && !channel_is_stopping(ch); i++) {
 		const char *url = json_string_value(json_array_get(urls, i));
@@ -149,4 +149,23 @@ int objects_remove_orphans(struct channel *ch, const char *location)
 	}
 	json_decref(urls);
 	return err;
+}
+
+int objects_find_any(struct channel *ch, bool *ret)
+{
+	struct buckets *buckets = ch->ports.buckets;
+	char prefix[OBJECT_URL_BYTES];
+	json_t *urls = json_array();
+
+	(void)snprintf(prefix, sizeof prefix, "%s/", ch->settings->location);
+	int err = buckets->calls->list(buckets, prefix, LISTED_AT_ONCE, urls, ch->why);
+
+	*ret = json_array_size(urls) == LISTED_AT_ONCE;
+	for (size_t i = 0; i < json_array_size(urls); i++) {
+		const char *url = json_string_value(json_array_get(urls, i));
+
+		*ret |= !strstr(url, "/_moldau/") && !strstr(url, "/_dead_letters/");
+	}
+	json_decref(urls);
+	return err == OK ? OK : status_fail_port(ch, CONCERN_LOAD, CHANNEL_STORE_UNAVAILABLE, err);
 }

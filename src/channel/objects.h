@@ -16,5 +16,7 @@ int objects_publish(struct channel *ch);
 int objects_try_location(struct channel *ch, const char *location);
 /* After objects_publish(): one attempt to remove the staged objects of deliveries that have lost (CHANNEL-5). */
 int objects_remove_orphans(struct channel *ch, const char *location);
+/* Whether the location of an S3 channel has any object with records. */
+int objects_find_any(struct channel *ch, bool *ret);
 
 #endif

@@ -65,8 +65,8 @@ struct progress {			/* starts zeroed */
 	/* Format 3. The JSON values may be NULL. Copies share them, so they are replaced and never changed. */
 	int64_t generation;		/* the number of the commit that has followed the topic's last restore, or 0 */
 	int64_t first_generation;	/* the same for its last creation */
-	json_t *earlier_logs;		/* see divergence.c */
-	json_t *undone_rows;		/* see undone.c */
+	json_t *earlier_logs;		/* see resume/divergence.c */
+	json_t *undone_rows;		/* see resume/undone.c */
 	json_t *other_sinks;		/* an object; its keys are the groups of sinks that write other topics' rows */
 	json_t *former_names;		/* see iceberg/names.c */
 	int64_t abandoned_from, abandoned_to;	/* rollbacks have undone letters only of these commits */
@@ -76,6 +76,12 @@ struct progress {			/* starts zeroed */
 static inline struct position position_at(int64_t offset, int32_t epoch)
 {
 	return (struct position){ offset, offset - 1, NO_CHECKSUM, epoch };
+}
+
+/* Of a partition that it does not know, nothing is delivered. */
+static inline struct position progress_get_position(const struct progress *progress, size_t partition)
+{
+	return partition < progress->positions_n ? progress->positions[partition] : position_at(0, -1);
 }
 
 /* Appends it, without a final 0. */

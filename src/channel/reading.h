@@ -22,6 +22,11 @@ enum evidence {				/* what a partition says about the channel's position */
 	EVIDENCE_OTHER,			/* it has something else at that offset */
 };
 
+static inline bool evidence_has_diverged(enum evidence evidence)
+{
+	return evidence == EVIDENCE_SHORT || evidence == EVIDENCE_OTHER;
+}
+
 struct partition {
 	bool is_verified;
 	int32_t leader_epoch;		/* under which it was verified */

@@ -91,6 +91,8 @@ static void try_letter(struct redelivery *r, const struct letter *letter)
 	struct channel *ch = r->ch;
 	int64_t rows = ch->next.rows, began_ms = channel_now_ms(ch);
 
+	/* The row of a record that a restore has undone is undone too, and must not pass for a later one. */
+	ch->rows.letter_generation = letter->generation;
 	r->err = rows_try_again(ch, letter->partition, &letter->record);
 	if (r->err == OK && ch->rows.wait != ROWS_NO_WAIT) {
 		(void)status_fail(ch, CONCERN_REDELIVERY, CHANNEL_REGISTRY_UNAVAILABLE);

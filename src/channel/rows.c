@@ -163,6 +163,7 @@ static bool put_row(struct channel *ch, int32_t partition, const struct batch_re
 {
 	struct buf *row = &ch->rows.row;
 	uint8_t is_tombstone = record->value.len < 0;
+	int64_t generation = ch->rows.is_retrying ? ch->rows.letter_generation : ch->next.generation;
 
 	put_fixed(row, &partition, sizeof partition);
 	put_fixed(row, &record->offset, sizeof record->offset);
@@ -176,6 +177,8 @@ static bool put_row(struct channel *ch, int32_t partition, const struct batch_re
 	put_fixed(row, &is_tombstone, 1);
 	if (ch->settings->converter != CONVERTER_SCHEMA)
 		put_bytes(row, record->value);
+	if (ch->rows.has_generation_column)
+		put_fixed(row, &generation, sizeof generation);
 	put_decoded(&ch->rows, decoded);
 	return row->bad || parquet_check_row(ch->rows.schema, bytes_of_buf(row), why);
 }

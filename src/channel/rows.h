@@ -6,8 +6,10 @@
 #include "lake/parquet.h"
 #include "wire/batch.h"
 
+#define ROWS_PARTITION_COLUMN "kafka_partition"
 #define ROWS_OFFSET_COLUMN "kafka_offset"
 #define ROWS_TIMESTAMP_COLUMN "kafka_timestamp"
+#define ROWS_GENERATION_COLUMN "kafka_generation"
 #define ROWS_GROUP_MAX 512		/* records that are decoded together */
 
 struct channel;
@@ -22,6 +24,7 @@ struct rows {
 	json_t *relaxed_columns;	/* those of them that refuse such a row, as optional ones */
 	uint64_t version;		/* counts the calls of rows_set_columns() */
 	/* These own columns are added when a record needs them. They follow the other own ones. */
+	bool has_generation_column;
 	bool has_type_column, lacks_type_column;	/* neither, if a column of values has its name */
 	json_t *key_column;		/* borrowed from `columns`; may be NULL */
 	int32_t last_id;		/* as in struct table_columns */
@@ -33,6 +36,7 @@ struct rows {
 	struct bytes *keys;		/* the decoded one of each record, or null */
 	enum rows_wait wait;		/* after rows_add() */
 	bool is_retrying;		/* the record is a dead letter already */
+	int64_t letter_generation;	/* and was read in this one */
 };
 
 struct decoded {			/* each is null if the record has none, or none with a schema */

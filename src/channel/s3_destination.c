@@ -42,6 +42,7 @@ static int load_progress(struct channel *ch, bool adopts, struct stored *ret)
 	if (!is_valid)
 		return status_fail(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_UNUSABLE);
 	ret->last_number = ret->progress.number;
+	ret->others.may_have_added = true;
 	if (adopts)
 		(void)snprintf(s3->tag, sizeof s3->tag, "%s", err == OK ? tag : "");
 	return OK;

@@ -14,7 +14,7 @@
 #define RETENTION_SETTING "iceberg.snapshot.retention.seconds"
 /* The next three hold unless that is set. */
 #define SNAPSHOT_RETENTION_S (25 * 3600)	/* a job that runs daily finds the snapshot of its last run */
-#define SNAPSHOTS_MAX 10000		/* about 7 MB of metadata */
+#define SNAPSHOTS_MAX 5000		/* about 3.5 MB of metadata */
 #define REMOVAL_DELAY_S 3600		/* for an engine whose own expiry takes so long */
 #define URGENT_METADATA_BYTES (16 << 20)	/* AWS Glue refuses a table from 20 MB on */
 
@@ -208,18 +208,53 @@ static const char *get_redelivery_token(struct reader *r)
 	return token;
 }
 
+bool channel_parse_offsets(struct str text, int64_t *offsets, size_t n)
+{
+	while (text.len >= 0) {
+		struct str rest = str_next_field(&text, ',');
+		int64_t partition, offset;
+
+		if (!conf_parse_int(conf_trim(str_next_field(&rest, ':')), &partition) || partition < 0)
+			return false;
+		if (rest.len <= 0 || !conf_parse_int(conf_trim(rest), &offset) || offset < 0)
+			return false;
+		if ((uint64_t)partition < n)
+			offsets[partition] = offset;
+	}
+	return true;
+}
+
 static int64_t get_resume_position(struct reader *r)
 {
-	struct str text = conf_trim(str_of(get_text(r, "resume.from", "earliest")));
+	struct str text = conf_trim(str_of(get_text(r, "resume.from", "")));
 	int64_t time_ms;
 
 	if (str_is(text, "latest"))
 		return SOURCE_LATEST;
+	if (str_is(text, "earliest"))
+		return SOURCE_EARLIEST;
 	if (conf_parse_int(text, &time_ms) && time_ms >= 0)
 		return time_ms;
-	if (!str_is(text, "earliest"))
+	if (text.len > 0)
 		refuse(r, "resume.from", "it must be earliest, latest, or a time in milliseconds since 1970");
-	return SOURCE_EARLIEST;
+	return RESUME_BY_FACTS;
+}
+
+static void read_resumption(struct reader *r, struct channel_settings *s)
+{
+	s->resume_token = get_text(r, "resume.token", NULL);
+	s->resume_from = get_resume_position(r);
+	s->resume_offsets = get_text(r, "resume.offsets", NULL);
+	s->restore = get_text(r, "resume.restore", NULL);
+	s->allows_duplicates = get_choice(r, "resume.allow.duplicates", "false|true", false);
+	s->allows_gaps = get_choice(r, "resume.allow.gaps", "false|true", false);
+	if (!s->resume_offsets)
+		return;
+	if (s->resume_from != RESUME_BY_FACTS)
+		refuse(r, "resume.offsets", "it cannot be used with resume.from");
+	if (!channel_parse_offsets(str_of(s->resume_offsets), NULL, 0))
+		refuse(r, "resume.offsets", "it must be PARTITION:OFFSET, or several of those with commas");
+	s->resume_from = RESUME_AT_OFFSETS;
 }
 
 bool channel_settings_read(const struct properties *properties, struct channel_settings *ret, char *why)
@@ -242,8 +277,7 @@ bool channel_settings_read(const struct properties *properties, struct channel_s
 	read_format(&r, ret);
 	read_keys(&r, ret);
 	get_location(&r, "dead.letters.location", NULL, ret->dead_letters);
-	ret->resume_token = get_text(&r, "resume.token", NULL);
-	ret->resume_from = get_resume_position(&r);
+	read_resumption(&r, ret);
 	ret->redelivery_token = get_redelivery_token(&r);
 	return !why[0];
 }
@@ -275,6 +309,10 @@ bool channel_knows_setting(const char *name)
 		"dead.letters.location",
 		"resume.token",
 		"resume.from",
+		"resume.offsets",
+		"resume.restore",
+		"resume.allow.duplicates",
+		"resume.allow.gaps",
 		"redeliver.token",
 	};
 

@@ -8,7 +8,10 @@
 
 #define CHANNEL_NAME_MAX 256
 #define CHANNEL_LOCATION_BYTES 1100
-#define START_AT_GROUP (-100)		/* beside the times of source.h */
+#define START_AT_GROUP (-100)		/* like the next two, beside the times of source.h */
+#define RESUME_BY_FACTS (-101)
+#define RESUME_AT_OFFSETS (-102)
+#define CONNECT_GROUP_PREFIX "connect-"
 #define SINK_CONTROL_TOPIC "control-iceberg"	/* the default of Iceberg's sink */
 
 enum value_converter { CONVERTER_BYTES, CONVERTER_STRING, CONVERTER_JSON, CONVERTER_SCHEMA };
@@ -42,7 +45,10 @@ struct channel_settings {
 	int64_t removal_delay_ms;	/* from the expiry of a snapshot to the removal of its files */
 
 	const char *resume_token;
-	int64_t resume_from;		/* SOURCE_EARLIEST, SOURCE_LATEST or a time */
+	int64_t resume_from;		/* one of RESUME_, SOURCE_EARLIEST, SOURCE_LATEST, or a time */
+	const char *resume_offsets;
+	bool allows_duplicates, allows_gaps;
+	const char *restore;		/* the cluster's record of the topic's last one */
 	const char *redelivery_token;
 };
 
@@ -56,6 +62,8 @@ static inline const char *channel_get_setting(const struct properties *propertie
 }
 
 bool channel_is_name(const char *text);
+/* Of PARTITION:OFFSET,... It sets the offsets of those of the first n partitions that the text names. */
+bool channel_parse_offsets(struct str text, int64_t *offsets, size_t n);
 /* False: why (CHANNEL_WHY_BYTES) names the setting, and says what it takes. */
 bool channel_settings_read(const struct properties *properties, struct channel_settings *ret, char *why);
 /* Whether channel_settings_read() reads it. The ports have settings of their own. */

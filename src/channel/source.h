@@ -9,6 +9,7 @@
 
 #include "channel/ports.h"
 #include "wire/kafka_gen.h"
+#include "wire/restore_mark.h"
 
 #define SOURCE_LATEST (-1)		/* the times of ListOffsets; this one gives the last stable offset */
 #define SOURCE_EARLIEST (-2)
@@ -25,6 +26,11 @@ struct offset_query {
 	int64_t offset;			/* the result; SOURCE_NO_OFFSET: no record is that young */
 	int32_t leader_epoch;		/* of the broker that has responded */
 	bool has_failed;
+};
+
+struct group_offset {
+	int64_t offset;			/* or SOURCE_NO_OFFSET */
+	struct restore_mark mark;
 };
 
 struct fetched {			/* a read_committed response for one partition */
@@ -55,11 +61,14 @@ struct source_calls {
 		       const struct fetched **ret);
 	/* Where the log's later epochs begin, or SOURCE_NO_OFFSET. It leaves the results of poll() valid. */
 	int (*find_epoch_end)(struct source *source, int32_t partition, int32_t epoch, int64_t *ret, char *why);
+	/* The ends up to which the cluster has restored the topic from the one of this id. E_NOENT: it knows of none. */
+	int (*find_restore)(struct source *source, const struct uuid *original, int64_t *ret_ends, size_t n, char *why);
 	/* The offsets of the channel's group, with a note (SOURCE_NOTE_BYTES) as their metadata. "": it has none. */
-	int (*read_note)(struct source *source, char *ret, char *why);
+	int (*read_offsets)(struct source *source, struct group_offset *ret, size_t n, char *ret_note, char *why);
 	int (*commit_offsets)(struct source *source, const int64_t *offsets, size_t n, const char *note, char *why);
-	/* The group's offsets of the first n partitions, or SOURCE_NO_OFFSET. It fails while a transaction has some. */
-	int (*read_group)(struct source *source, int64_t *ret_offsets, size_t n, bool *ret_has_members, char *why);
+	/* A group's offsets of the first n partitions, or SOURCE_NO_OFFSET. It fails while a transaction has some. */
+	int (*read_group)(struct source *source, const char *group, int64_t *ret_offsets, size_t n,
+			  bool *ret_has_members, char *why);
 };
 
 #endif

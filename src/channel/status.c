@@ -12,6 +12,7 @@
 #define GRACE_MS 5000			/* a leader change or one throttled request is no problem for an operator */
 #define GAP_SHOWN_MS (INT64_C(24) * 3600 * 1000)
 #define LETTERS_SHOWN_MS (INT64_C(3600) * 1000)
+#define HINT_PLAN " It works out where to go on, or else names your choices."
 
 static const struct {
 	const char *code, *hint;
@@ -49,17 +50,12 @@ static const struct {
 	[CHANNEL_COLUMN_BYPASSED] = { "column_bypassed",
 		"Queries of that column miss these rows. Give it the field's name and type, and the channel a schema. "
 		"The manual's page \"The columns of a channel's table\" has the steps." },
-	[CHANNEL_TOPIC_REPLACED] = { "topic_replaced",
-		"Resume the channel: from the earliest offsets if the topic is new, or from the time of its restore." },
-	[CHANNEL_TOPIC_TRUNCATED] = { "topic_truncated",
-		"Resume the channel from the time at which the topic was restored or lost its records." },
+	[CHANNEL_TOPIC_REPLACED] = { "topic_replaced", "Resume the channel." HINT_PLAN },
+	[CHANNEL_TOPIC_TRUNCATED] = { "topic_truncated", "Resume the channel." HINT_PLAN },
 	[CHANNEL_DESTINATION_MISSING] = { "destination_missing",
-					  "Bring it back, or resume the channel to deliver the topic anew." },
-	[CHANNEL_DESTINATION_REPLACED] = { "destination_missing",
-		"Resume the channel to go on after its last commit. To get all records again, empty the table first." },
+					  "Bring it back, and the channel goes on by itself. Or resume it." HINT_PLAN },
 	[CHANNEL_DESTINATION_HAS_ROWS] = { "destination_has_rows",
-		"Create the channel again with the group whose offsets the table has. Or resume it from a position "
-		"that doubles no row." },
+		"Create the channel again with the group whose offsets the table has. Or resume it." HINT_PLAN },
 	[CHANNEL_SCHEMA_UNFIT] = { "schema_unfit",
 		"Change the table so that the schema fits, and the channel goes on by itself. Or resume the channel, "
 		"which makes dead letters of all such records." },
@@ -112,6 +108,12 @@ void status_clear(struct channel *ch, enum concern concern)
 		ch->ports.host->log(ch->ports.host, "a problem has ended", problems[slot->problem].code, NULL);
 	slot->problem = CHANNEL_NO_PROBLEM;
 	slot->is_logged = false;
+}
+
+void status_drop_plan(struct channel *ch)
+{
+	json_decref(ch->status.resume_plan);
+	ch->status.resume_plan = NULL;
 }
 
 static void add_problem(json_t *list, enum channel_problem problem, const char *message, int64_t since_wall_ms)
@@ -219,6 +221,9 @@ static void add_table(const struct channel *ch, json_t *status)
 		retention_ms = min(retention_ms, (int64_t)settings->snapshots_max * settings->freshness_ms);
 	if (settings->maintains_table)
 		json_object_set_new(status, "snapshot_retention_ms", json_integer(retention_ms));
+	/* In a table of several topics, the condition would hold for rows of the others too. */
+	if (ch->base.undone_rows && ch->channels_n <= 1)
+		json_object_set_new(status, "undone_rows", undone_format_condition(&ch->base));
 	json_object_set_new(status, "data_location", json_string(ch->destination->data_location));
 	json_object_set_new(status, "metadata_location", json_string(ch->destination->metadata_location));
 }
@@ -258,6 +263,9 @@ void status_report(struct channel *ch)
 	};
 
 	add_lag(ch, status);
+	/* A copy, since another thread takes the status over. */
+	if (token && s->resume_plan)
+		json_object_set_new(status, "resume_plan", json_deep_copy(s->resume_plan));
 	if (settings->is_iceberg)
 		add_table(ch, status);
 	add_redelivery(&ch->base, status);

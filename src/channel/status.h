@@ -52,7 +52,6 @@ enum channel_problem {
 	CHANNEL_TOPIC_REPLACED,
 	CHANNEL_TOPIC_TRUNCATED,
 	CHANNEL_DESTINATION_MISSING,
-	CHANNEL_DESTINATION_REPLACED,
 	CHANNEL_DESTINATION_HAS_ROWS,
 	CHANNEL_DESTINATION_UNUSABLE,
 	CHANNEL_SCHEMA_UNFIT,
@@ -66,6 +65,7 @@ struct status {
 		char message[CHANNEL_WHY_BYTES];
 	} concerns[CONCERNS];
 	char resume_token[RESUME_TOKEN_BYTES];
+	json_t *resume_plan;		/* what that token would do; may be NULL */
 	bool has_started;
 	int64_t reported_ms;
 	int64_t bytes_in, bytes_processed, bytes_out, letter_objects;
@@ -79,6 +79,7 @@ int status_fail_port(struct channel *ch, enum concern concern, enum channel_prob
 int status_refuse(struct channel *ch, enum concern concern, enum channel_problem problem, const char *format, ...)
 	__attribute__((format(printf, 4, 5)));
 void status_clear(struct channel *ch, enum concern concern);
+void status_drop_plan(struct channel *ch);
 void status_report(struct channel *ch);
 /* At most a few times a second. */
 void status_report_if_due(struct channel *ch);

@@ -46,6 +46,15 @@ struct str catalog_find_progress(const json_t *snapshot)
 	return text.len >= 0 ? text : metadata_get_progress(snapshot, "moldau.channel.renamed");
 }
 
+bool catalog_read_progress(struct progress *ret)
+{
+	const json_t *properties = json_object_get(world.table, "properties");
+	char why[CHANNEL_WHY_BYTES];
+
+	return progress_read(json_member_str(properties, "moldau.channel.orders"), ret, why) ||
+	       progress_read(json_member_str(properties, "moldau.channel.renamed"), ret, why);
+}
+
 void catalog_add_snapshot(json_t *snapshot)
 {
 	int64_t next_row_id = get_number(snapshot, "first-row-id") + get_number(snapshot, "added-rows");

@@ -9,10 +9,9 @@
 #include "lake/manifest.h"
 #include "world.h"
 
-struct range {				/* that a dead letter names */
+struct range {				/* that a letter of the kind gap names */
 	int32_t partition;
 	int64_t first, end;
-	bool is_gap;			/* or else an operator has skipped it */
 };
 
 struct ranges {
@@ -82,8 +81,8 @@ void check_snapshot(const json_t *snapshot, struct buf *ids, json_t *urls)
 
 static struct record *find_record(const uint8_t *id)
 {
-	must(be64_get(id) < world.records_n);
-	return &world.records[be64_get(id)];
+	must(be32_get(id + 4) < world.records_n);
+	return &world.records[be32_get(id + 4)];
 }
 
 static void count_rows(const uint8_t *p, size_t len, size_t at, size_t step)
@@ -104,12 +103,9 @@ static void count_letters(const struct object *object, struct ranges *ranges)
 		if (str_is(kind, "gap"))
 			vector_append(ranges->v, ranges->n,
 				      (struct range){ partition, offset,
-						      metadata_get_number(letter, "last_offset", -1) + 1,
-						      true });
+						      metadata_get_number(letter, "last_offset", -1) + 1 });
 		else if (str_is(kind, "restart"))
-			vector_append(ranges->v, ranges->n,
-				      (struct range){ partition, metadata_get_number(letter, "old_offset", 0), offset,
-						      false });
+			must(world.history != HISTORY_KEPT);
 		else if (str_is(kind, "redelivered"))
 			must(world.cure_ms > 0);
 		else if (base64_decode(BASE64_STANDARD, json_member_str(letter, "key"), id, sizeof id) == 8)
@@ -118,6 +114,40 @@ static void count_letters(const struct object *object, struct ranges *ranges)
 			fail("LETTERS", "%s has a line that is no dead letter", object->url);
 		json_decref(letter);
 	}
+}
+
+static bool is_named_as_undone(const json_t *restore, const struct record *record, uint32_t generation)
+{
+	const json_t *offsets = json_object_get(restore, "offsets");
+
+	if (generation < metadata_get_number(restore, "from", 0) || generation > metadata_get_number(restore, "to", 0))
+		return false;
+	for (size_t i = 0; i < json_array_size(offsets); i++) {
+		json_int_t partition, first, last;
+
+		must(json_unpack(json_array_get(offsets, i), "[III]", &partition, &first, &last) == 0);
+		if (partition == record->partition && record->offset >= first && (last < 0 || record->offset <= last))
+			return true;
+	}
+	return false;
+}
+
+/* Counts the rows that are left if the owner deletes those that the channel calls undone. */
+static void count_kept_rows(const struct buf *ids)
+{
+	struct progress progress;
+
+	(void)catalog_read_progress(&progress);
+	for (size_t at = 0; at < ids->len; at += 8) {
+		struct record *record = find_record(ids->p + at);
+		bool is_deleted = false;
+
+		for (size_t i = 0; i < json_array_size(progress.undone_rows); i++)
+			is_deleted |= is_named_as_undone(json_array_get(progress.undone_rows, i), record,
+							 be32_get(ids->p + at));
+		record->kept_rows += !is_deleted;
+	}
+	progress_release(&progress);
 }
 
 static void count_destination(struct ranges *ranges)
@@ -142,6 +172,7 @@ static void count_destination(struct ranges *ranges)
 	if (current)
 		check_snapshot(current, &ids, NULL);
 	count_rows(ids.p, ids.len, 0, 8);
+	count_kept_rows(&ids);
 	buf_release(&ids);
 }
 
@@ -152,10 +183,7 @@ static bool is_named(const struct ranges *ranges, const struct record *record)
 
 		if (r->partition != record->partition || record->offset < r->first || record->offset >= r->end)
 			continue;
-		if (r->is_gap && record->has_expired)
-			return true;
-		/* With a new id and no record to compare, an operator's time may skip undelivered records. */
-		if (!r->is_gap && (world.history == HISTORY_RESTORED || world.history == HISTORY_MOVED))
+		if (record->has_expired)
 			return true;
 	}
 	return false;
@@ -164,7 +192,15 @@ static bool is_named(const struct ranges *ranges, const struct record *record)
 /* A channel refuses where it cannot tell which letters are rows, and knows a letter only by its place. */
 static bool must_redeliver(void)
 {
-	return !world.was_rolled_back && world.history == HISTORY_KEPT;
+	return !world.was_rolled_back && world.history == HISTORY_KEPT && !world.may_double;
+}
+
+static void check_undone(const struct record *r)
+{
+	if (r->rows > 0 && r->kept_rows == 0 && !r->is_gone && !world.may_skip)
+		fail("UNDONE", "offset %lld of partition %d would be deleted", (long long)r->offset, r->partition);
+	if (r->kept_rows > 0 && r->is_undone && world.knows_ends)
+		fail("UNDONE", "offset %lld of partition %d would stay", (long long)r->offset, r->partition);
 }
 
 static void check_record(size_t id, const struct ranges *ranges, bool is_final)
@@ -174,7 +210,7 @@ static void check_record(size_t id, const struct ranges *ranges, bool is_final)
 	long long offset = r->offset;
 
 	/* A rollback takes rows back, and cannot take back letters. */
-	if (r->rows > 1 || (r->letters > 1 && !world.was_rolled_back))
+	if (!world.may_double && (r->rows > 1 || (r->letters > 1 && !world.was_rolled_back)))
 		fail("ONCE", "offset %lld of partition %d has %d rows and %d letters", offset, partition, r->rows,
 		     r->letters);
 	if (r->rows + r->letters > 0 && !r->is_committed)
@@ -183,9 +219,11 @@ static void check_record(size_t id, const struct ranges *ranges, bool is_final)
 		fail("LETTERS", "offset %lld of partition %d is in the wrong place", offset, partition);
 	if (is_final && r->letters > 0 && r->rows == 0 && is_curable(id) && must_redeliver())
 		fail("ALL", "offset %lld of partition %d is still a dead letter", offset, partition);
+	if (is_final && world.settings.is_iceberg)
+		check_undone(r);
 	if (!is_final || !r->is_committed || r->is_gone || r->is_before_start || r->rows + r->letters > 0)
 		return;
-	if (!is_named(ranges, r))
+	if (!world.may_skip && !is_named(ranges, r))
 		fail("ALL", "offset %lld of partition %d is missing, and no letter says so", offset, partition);
 }
 
@@ -195,7 +233,7 @@ void check_records(bool is_final)
 	struct ranges ranges = { 0 };
 
 	for (size_t id = 0; id < world.records_n; id++)
-		world.records[id].rows = world.records[id].letters = 0;
+		world.records[id].rows = world.records[id].kept_rows = world.records[id].letters = 0;
 	count_destination(&ranges);
 	for (size_t id = 0; id < world.records_n && !world.broken; id++)
 		check_record(id, &ranges, is_final);

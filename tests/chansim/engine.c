@@ -85,10 +85,16 @@ static void commit(enum engine_commit kind, struct buf *rows)
 	};
 	struct manifest_list list = { 0 };
 	char url[OBJECT_URL_BYTES];
+	int64_t total = (int64_t)rows->len / 8 + (kind == ENGINE_APPENDS ? metadata_count_rows(parent) : 0);
+	json_t *summary = json_pack("{ss so}", "operation", kind == ENGINE_APPENDS ? "append" : "replace",
+				    "total-records", json_sprintf("%lld", (long long)total));
 
-	if (kind == ENGINE_KEEPS_FILES)
+	if (kind == ENGINE_APPENDS)
+		json_object_set_new(summary, METADATA_SINK_PREFIX SINK_CONTROL_TOPIC "." CONNECTOR_GROUP,
+				    json_string("{\"0\":0}"));
+	if (kind == ENGINE_KEEPS_FILES || kind == ENGINE_APPENDS)
 		list = read_list(parent);
-	else
+	if (kind != ENGINE_KEEPS_FILES)
 		vector_push(list.v, list.n, list.capacity, write_rows(&identity, rows));
 	if (kind == ENGINE_REWRITES) {
 		json_t *replaced = json_object();
@@ -101,10 +107,10 @@ static void commit(enum engine_commit kind, struct buf *rows)
 	int64_t added_rows = manifest_list_write(list.v, list.n, &identity, NULL, rows);
 
 	store_file(url, "other/list", identity.id, rows);
-	json_t *snapshot = json_pack("{sI sI sI ss s{ss} sI sI}", "snapshot-id", (json_int_t)identity.id,
+	json_t *snapshot = json_pack("{sI sI sI ss so sI sI}", "snapshot-id", (json_int_t)identity.id,
 				     "sequence-number", (json_int_t)identity.sequence, "timestamp-ms",
 				     (json_int_t)(START_WALL_MS + world.now_ms), "manifest-list", url, "summary",
-				     "operation", "replace", "first-row-id", (json_int_t)identity.first_row_id,
+				     summary, "first-row-id", (json_int_t)identity.first_row_id,
 				     "added-rows", (json_int_t)added_rows);
 
 	if (identity.parent_id != NO_SNAPSHOT)
@@ -131,19 +137,23 @@ void engine_commit(enum engine_commit kind)
 	buf_release(&rows);
 }
 
-/* To an ancestor that the channel has made. One before all of those would be a table without its progress. */
+void engine_append_for_sink(struct buf *rows)
+{
+	commit(ENGINE_APPENDS, rows);
+}
+
 void engine_roll_back(uint32_t steps)
 {
 	const json_t *snapshot = get_current(), *target = NULL;
 
 	for (; snapshot && steps > 0; steps--) {
 		snapshot = metadata_find_snapshot(world.table, get_number(snapshot, "parent-snapshot-id"));
-		if (catalog_find_progress(snapshot).len >= 0)
+		if (snapshot)
 			target = snapshot;
 	}
 	if (!target)
 		return;
-	trace("rollback to %s", catalog_find_progress(target).p);
+	trace("rollback to sequence %lld", (long long)get_number(target, "sequence-number"));
 	catalog_set_current(get_number(target, "snapshot-id"));
 	world.was_rolled_back = world.awaits_commit = true;
 }

@@ -1,6 +1,6 @@
 check_PROGRAMS += tests/chansim/run
 tests_chansim_run_SOURCES = %D%/run.c %D%/world.h %D%/process.c %D%/topic.c %D%/bucket.c %D%/catalog.c %D%/values.c \
-	%D%/checks.c %D%/engine.c
+	%D%/checks.c %D%/engine.c %D%/group.c %D%/connector.c %D%/operator.c
 # The channel is compiled again, with its planted bugs.
 tests_chansim_run_SOURCES += $(src_channel_libchannel_a_SOURCES)
 tests_chansim_run_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS) -DMUTANTS

@@ -145,7 +145,8 @@ static void *run_process(void *ctx)
 	buf_init(&p->rows, 1 << 20);
 	channel_run(&p->settings,
 		    &(struct channel_ports){ &p->host, &p->clock, &p->source, &p->buckets, &p->catalog,
-					     .decoder = &p->decoder });
+					     .decoder = &p->decoder, .other_groups = &p->connector,
+					     .control_topic = &p->connector });
 	trace("process %td %s", p - world.processes, p->is_killed ? "is killed" : "has stopped");
 	arena_release(&p->arena);
 	buf_release(&p->rows);
@@ -165,6 +166,7 @@ void process_start(struct process *p)
 		.host = { sleep_ms, is_stopping, draw_bytes, write_log, keep_status },
 		.clock = { read_monotonic, read_wall },
 		.source = { &topic_calls },
+		.connector = { &connector_calls },
 		.buckets = { &bucket_calls },
 		.catalog = { &catalog_calls },
 		.decoder = { &decoder_calls },

@@ -21,7 +21,6 @@
 #define FIRST_SEED_WITHOUT_TABLE 2000000	/* these runs are ten times as fast, for rare events of the topic */
 
 struct world world;
-static char resume_token[80];
 
 void trace(const char *format, ...)
 {
@@ -71,7 +70,7 @@ static void drop_table(void)
 static void change_table(void)
 {
 	uint32_t kind = draw(20);
-	bool keeps_history = world.history == HISTORY_KEPT;
+	bool keeps_history = world.history == HISTORY_KEPT && !world.has_connector;
 
 	/* Many seeds leave the table alone, since another engine's snapshot ends the channel's expiry. */
 	if (kind < 10 && world.seed % 11 < 8)
@@ -86,7 +85,7 @@ static void change_table(void)
 		engine_roll_back(1 + draw(5));
 	else if (kind > 17 && world.seed % 5 == 4 && keeps_history && !world.awaits_commit && world.has_progress)
 		engine_commit(ENGINE_REPLACES);
-	else if (kind == 19 && world.seed % 5 == 2 && keeps_history && !world.was_dropped && world.note[0])
+	else if (kind == 19 && world.seed % 5 == 2 && keeps_history && !world.was_dropped && world.group.n > 0)
 		drop_table();
 }
 
@@ -101,14 +100,16 @@ static void change_topic(void)
 		topic_change_leader();
 	else if (kind < 11 && world.seed % 3 == 1 && world.history == HISTORY_KEPT)
 		topic_expire();
-	else if (kind < 15 && world.seed % 7 < 3)
+	else if (kind < 15 && has_compaction())
 		topic_compact();
 	else if (kind == 15)
 		topic_add_partition();
 	else if (kind == 16 && world.schema_version < 6)
 		world.schema_version++;
 	else if (kind > 17 && may_change_history)
-		topic_change_history((enum history_event)(HISTORY_CUT + draw(5) % 4));
+		topic_change_history((enum history_event)(HISTORY_CUT + draw(7) % 5));
+	else if (kind > 17 && world.history == HISTORY_RESTORED && world.histories_n == 1 && one_in(4))
+		topic_change_history(HISTORY_RESTORED);
 }
 
 static void cause_fault(void)
@@ -156,50 +157,11 @@ static void ask_for_redelivery(void)
 		world.processes[i].is_stopping = true;
 }
 
-static bool has_problem(const json_t *status, const char *code)
-{
-	const json_t *problems = json_object_get(status, "problems");
-
-	for (size_t i = 0; i < json_array_size(problems); i++)
-		if (str_is(json_member_str(json_array_get(problems, i), "code"), code))
-			return true;
-	return false;
-}
-
 /* What a rollback has abandoned looks like a hole once an engine has expired the snapshot from which it began. */
 static void expire_as_advised(void)
 {
 	if (!world.cleanup.expired && !world.awaits_commit && one_in(20))
 		engine_expire_abandoned();
-}
-
-static void resume(const json_t *status)
-{
-	const json_t *problem = json_array_get(json_object_get(status, "problems"), 0);
-	bool lacks_table = str_is(json_member_str(problem, "code"), "destination_missing");
-	bool has_lost_table = world.was_dropped || world.was_replaced;
-	struct str token = json_member_str(status, "resume_token");
-
-	/* The other name is suspended too, and this one continues its progress when that one is resumed. */
-	if (has_problem(status, "destination_has_rows") && world.history != HISTORY_KEPT)
-		return;
-	/* Another process may have made the table since this one has looked. It looks again by itself. */
-	if (lacks_table && !has_lost_table && !is_calm())
-		return;
-	if (token.len < 0 || (lacks_table ? !has_lost_table : world.history == HISTORY_KEPT)) {
-		fail("SUSPENDS", "without a cause: %s", json_member_str(problem, "message").p);
-		return;
-	}
-	if (str_is(token, resume_token) || !one_in(20))
-		return;
-	trace("the operator resumes with %s", token.p);
-	(void)snprintf(resume_token, sizeof resume_token, "%s", token.p);
-	world.settings.resume_token = resume_token;
-	world.settings.resume_from = SOURCE_EARLIEST;
-	if (!lacks_table && world.history != HISTORY_RECREATED)
-		world.settings.resume_from = START_WALL_MS + world.history_ms;
-	for (size_t i = 0; i < world.processes_n; i++)
-		world.processes[i].is_stopping = true;
 }
 
 /* Records that have expired before a destination's first progress are before its start. */
@@ -266,12 +228,14 @@ void world_tick(void)
 	else if (one_in(is_calm() ? 12 : 2))
 		topic_produce(false);
 	note_start();
+	if (world.has_connector)
+		connector_tick();
 	for (struct process *p = world.processes; p < world.processes + world.processes_n; p++) {
-		if (!p->has_thread && world.now_ms >= p->restart_ms)
+		if (!p->has_thread && world.now_ms >= p->restart_ms && world.connector.state == CONNECTOR_IDLE)
 			process_start(p);
 		else if (str_is(json_member_str(p->status, "state"), "SUSPENDED") && !p->is_killed && !p->is_stopping)
-			resume(p->status);
-		else if (is_calm() && world.was_rolled_back && has_problem(p->status, "snapshots_detached"))
+			operator_resume(p->status);
+		else if (is_calm() && world.was_rolled_back && operator_sees_problem(p->status, "snapshots_detached"))
 			expire_as_advised();
 	}
 	if (world.now_ms % CHECK_INTERVAL_MS == 0 && world.now_ms < world.quiet_ms)
@@ -289,6 +253,9 @@ static struct channel_settings draw_settings(void)
 		.id = "one",
 		.topic = "orders",
 		.start = one_in(4) ? SOURCE_LATEST : SOURCE_EARLIEST,
+		.start_group = CONNECTOR_GROUP,
+		.control_topic = SINK_CONTROL_TOPIC,
+		.table_name = "orders",
 		.freshness_ms = 1000 * (1 + (int64_t)draw(8)),
 		.memory_bytes = one_in(2) ? 200 + draw(20000) : 1u << 20,
 		.may_evolve = true,
@@ -316,6 +283,7 @@ static void draw_world(void)
 	world.settings = draw_settings();
 	world.processes_n = 1 + draw(PROCESSES);
 	world.has_two_names = world.settings.is_iceberg && one_in(3);
+	world.has_connector = world.settings.is_iceberg && world.seed % 4 == 3 && !one_in(3);
 	world.refuses_tags = one_in(10);
 	world.failure_percent = one_in(3) ? 0 : draw(12);
 	world.calm_ms = 60000 + draw(140000);
@@ -350,7 +318,6 @@ static bool run_seed(uint64_t seed, bool traces)
 {
 	world = (struct world){ .seed = seed, .traces = traces, .committed_files = json_object(),
 				.replaced_files = json_object() };
-	resume_token[0] = 0;
 	rng_init(&world.rng, seed);
 	if (seed == SCRIPTED_SEED)
 		set_up_script();
@@ -368,6 +335,7 @@ static bool run_seed(uint64_t seed, bool traces)
 	json_decref(world.replaced_files);
 	engine_forget_cleanup();
 	mem_free(world.records);
+	mem_free(world.group_states);
 	return !world.broken;
 }
 

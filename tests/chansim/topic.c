@@ -8,6 +8,7 @@
 #include "world.h"
 
 #define MONTH_MS (INT64_C(30) * 24 * 3600 * 1000)
+#define RESTORED_EPOCH 200000000
 
 static int32_t get_epoch(const struct log *log)
 {
@@ -81,8 +82,7 @@ static void add_record(struct batch_builder *builder, int32_t partition, int64_t
 	bool has_schema = world.settings.converter == CONVERTER_SCHEMA;
 	uint8_t value[VALUE_BYTES];
 
-	/* An operator who resumes from the time of a restore relies on the timestamps after it. */
-	if (world.history == HISTORY_KEPT && one_in(25))
+	if (one_in(world.history == HISTORY_KEPT ? 25 : 3))
 		record.timestamp -= (int64_t)draw(1000) * (6 * MONTH_MS / 1000);
 	record.is_poison = world.settings.is_parquet && one_in(60);
 	record.is_before_start = world.settings.start == SOURCE_LATEST && !world.has_progress;
@@ -146,7 +146,7 @@ void topic_produce(bool ends_transactions)
 
 /* ---- what happens to a topic ---- */
 
-static int64_t find_stable_offset(const struct log *log)
+int64_t topic_find_stable_offset(const struct log *log)
 {
 	int64_t stable = log->end;
 
@@ -182,7 +182,7 @@ void topic_expire(void)
 	int64_t before_ms = world.now_ms - draw(40000);
 
 	while (log->batches_n > 0 && log->batches[0].written_ms < before_ms &&
-	       batch_last_offset(&log->batches[0].head) < find_stable_offset(log)) {
+	       batch_last_offset(&log->batches[0].head) < topic_find_stable_offset(log)) {
 		log->start = batch_last_offset(&log->batches[0].head) + 1;
 		remove_batch(log, 0, true);
 	}
@@ -193,7 +193,7 @@ void topic_expire(void)
 void topic_compact(void)
 {
 	struct log *log = &world.logs[draw((uint32_t)world.partitions)];
-	int64_t stable = find_stable_offset(log);
+	int64_t stable = topic_find_stable_offset(log);
 
 	for (size_t i = 0; i + 1 < log->batches_n && log->batches[i + 1].head.base_offset < stable; i++)
 		if (!(log->batches[i].head.attributes & BATCH_CONTROL) && one_in(2))
@@ -211,7 +211,7 @@ static void release_log(struct log *log)
 }
 
 /* As a restore does, it aborts the transactions that were open at the point. */
-static void cut_log(struct log *log, int64_t point_ms)
+static void cut_log(struct log *log, int64_t point_ms, bool is_restore)
 {
 	while (log->batches_n > 0 && log->batches[log->batches_n - 1].written_ms > point_ms) {
 		log->end = log->batches[log->batches_n - 1].head.base_offset;
@@ -219,13 +219,19 @@ static void cut_log(struct log *log, int64_t point_ms)
 	}
 	while (log->transactions_n > 0 && log->transactions[log->transactions_n - 1].first >= log->end)
 		log->transactions_n--;
-	int32_t epoch = get_epoch(log) + 1000;
-
-	while (log->epochs_n > 0 && log->epochs[log->epochs_n - 1].start >= log->end)
-		log->epochs_n--;
-	begin_epoch(log, epoch);
+	int32_t epoch = max(get_epoch(log), is_restore ? RESTORED_EPOCH : 0) + 1000;
 	int64_t cut = log->end;
 
+	/* A restore writes all records anew, in its own epoch. */
+	while (log->epochs_n > 0 && (is_restore || log->epochs[log->epochs_n - 1].start >= cut))
+		log->epochs_n--;
+	begin_epoch(log, epoch);
+	if (is_restore)
+		log->epochs[0].start = log->start;
+	world.restored_ends[log - world.logs] = cut;
+	for (size_t id = 0; id < world.records_n; id++)
+		if (world.records[id].partition == log - world.logs && world.records[id].offset >= cut)
+			world.records[id].is_undone = true;
 	for (struct transaction *t = log->transactions; t && t < log->transactions + log->transactions_n; t++) {
 		if (t->marker >= 0 && t->marker < cut)
 			continue;
@@ -233,8 +239,13 @@ static void cut_log(struct log *log, int64_t point_ms)
 			const struct batch_head *head = &log->batches[i].head;
 			bool is_its = head->producer_id == t->producer_id && head->base_offset >= t->first;
 
-			for (int32_t r = 0; is_its && r < head->records; r++)
-				world.records[log->batches[i].first_id + (size_t)r].is_gone = true;
+			for (int32_t r = 0; is_its && r < head->records; r++) {
+				struct record *record = &world.records[log->batches[i].first_id + (size_t)r];
+
+				record->is_gone = true;
+				/* Compaction may remove the batch that shows which offsets were its. */
+				record->is_undone = !has_compaction();
+			}
 		}
 		end_transaction(log, t, false);
 	}
@@ -243,22 +254,45 @@ static void cut_log(struct log *log, int64_t point_ms)
 		world.records[id].is_gone |= world.records[id].has_expired;
 }
 
+static void restore_group(const struct uuid *original_id)
+{
+	bool is_first = world.histories_n == 1;
+	/* Brokers of release 0.7.0 leave none. */
+	bool leaves_marks = world.seed % 17 > 2;
+
+	group_restore(world.point_ms, world.restored_ends, leaves_marks);
+	world.original_id = (struct uuid){ 0 };
+	if (world.history == HISTORY_RESTORED && is_first && one_in(3))
+		world.original_id = *original_id;
+	world.knows_ends = !uuid_is_zero(&world.original_id);
+	if (world.history == HISTORY_RESTORED && is_first && leaves_marks)
+		world.knows_ends |= world.group.n == (size_t)world.partitions;
+}
+
 void topic_change_history(enum history_event event)
 {
 	int64_t point_ms = world.now_ms - draw(one_in(2) ? 3000 : 60000);
+	bool is_restore = event == HISTORY_RESTORED || event == HISTORY_CLUSTER_RESTORED;
+	struct uuid original_id = world.topic_id;
 
+	/* The model has forgotten the records that the last restore has undone. */
+	if (world.histories_n++ > 0 && point_ms <= world.history_ms)
+		point_ms = min(point_ms, world.point_ms);
 	trace("history event %d, back to %lld", event, (long long)point_ms);
 	world.history = event;
 	world.history_ms = world.now_ms;
-	if (event != HISTORY_CUT) {
+	world.point_ms = point_ms;
+	if (event != HISTORY_CUT && event != HISTORY_CLUSTER_RESTORED)
 		draw_topic_id();
-		world.note[0] = 0;
+	if (event != HISTORY_CUT && (event != HISTORY_RESTORED || one_in(2)))
 		world.missing_until_ms = world.now_ms + draw(20000);
-	}
-	for (int32_t i = 0; i < world.partitions && (event == HISTORY_CUT || event == HISTORY_RESTORED); i++)
-		cut_log(&world.logs[i], point_ms);
+	for (int32_t i = 0; i < world.partitions && (event == HISTORY_CUT || is_restore); i++)
+		cut_log(&world.logs[i], point_ms, is_restore);
+	if (is_restore)
+		restore_group(&original_id);
 	if (event != HISTORY_RECREATED)
 		return;
+	group_delete();
 	topic_release();
 	for (size_t id = 0; id < world.records_n; id++)
 		world.records[id].is_gone = true;
@@ -309,8 +343,8 @@ static const struct log *reach_log(const struct process *p, int32_t partition)
 static int64_t find_offset(const struct log *log, int64_t time_ms)
 {
 	if (time_ms < 0)
-		return time_ms == SOURCE_EARLIEST ? log->start : find_stable_offset(log);
-	for (size_t i = 0; i < log->batches_n && log->batches[i].head.base_offset < find_stable_offset(log); i++)
+		return time_ms == SOURCE_EARLIEST ? log->start : topic_find_stable_offset(log);
+	for (size_t i = 0; i < log->batches_n && log->batches[i].head.base_offset < topic_find_stable_offset(log); i++)
 		if (log->batches[i].head.max_timestamp >= time_ms)
 			return log->batches[i].head.base_offset;
 	return SOURCE_NO_OFFSET;
@@ -349,7 +383,7 @@ static int find_epoch_end(struct source *source, int32_t partition, int32_t epoc
 static void read_log(struct process *p, const struct log *log, int64_t offset,
 		     struct fetch_response_partition_data *ret)
 {
-	int64_t stable = find_stable_offset(log);
+	int64_t stable = topic_find_stable_offset(log);
 	size_t first = 0, end, len = 0;
 
 	while (first < log->batches_n && batch_last_offset(&log->batches[first].head) < offset)
@@ -416,24 +450,14 @@ static size_t poll_partitions(struct source *source, const int64_t *offsets, siz
 	return results;
 }
 
-static int read_note(struct source *source, char *ret, char *why)
+static int find_restore(struct source *source, const struct uuid *original, int64_t *ret_ends, size_t n, char *why)
 {
 	struct process *p = process_of(source, source);
 	enum fate fate = request_begin(p, SERVICE_CLUSTER, why);
+	bool is_known = uuid_eq(original, &world.original_id) && uuid_eq(&p->topic_id, &world.topic_id);
 
-	memcpy(ret, world.note, sizeof world.note);
-	return request_end(p, fate, OK);
-}
-
-static int commit_offsets(struct source *source, const int64_t *offsets, size_t n, const char *note, char *why)
-{
-	struct process *p = process_of(source, source);
-	enum fate fate = request_begin(p, SERVICE_CLUSTER, why);
-
-	(void)offsets, (void)n;
-	if (fate != FATE_REFUSED)
-		(void)snprintf(world.note, sizeof world.note, "%s", note);
-	return request_end(p, fate, OK);
+	memcpy(ret_ends, world.restored_ends, n * sizeof *ret_ends);
+	return request_end(p, fate, is_known ? OK : E_NOENT);
 }
 
 const struct source_calls topic_calls = {
@@ -441,6 +465,7 @@ const struct source_calls topic_calls = {
 	.list_offsets = list_offsets,
 	.poll = poll_partitions,
 	.find_epoch_end = find_epoch_end,
-	.read_note = read_note,
-	.commit_offsets = commit_offsets,
+	.find_restore = find_restore,
+	.read_offsets = group_serve_read,
+	.commit_offsets = group_serve_commit,
 };

@@ -2,7 +2,8 @@
  * values.c - the simulator's decoder, and files that the checks can read. See world.h.
  *
  * Version V of the schema has the columns c0 to cV. The real Parquet writer takes every row, but nothing here reads
- * Parquet, so the linker wraps it, and a finished file is the ids of its records.
+ * Parquet, so the linker wraps it, and a finished file is the ids of its records, each
+ * with its row's generation in the upper four bytes.
  */
 #include <stdio.h>
 
@@ -44,6 +45,19 @@ static void forget_written(struct written *file)
 	*file = written[--written_n];
 }
 
+/* It follows the key, the headers, the flag of a tombstone and a raw value. All other columns are null. */
+static uint32_t read_generation(struct bytes row)
+{
+	int32_t at = ROW_KEY_AT + 8 + 5 + 2;
+	uint32_t generation = 0;
+
+	if (world.settings.converter != CONVERTER_SCHEMA)
+		at += row.p[at] == ROW_NULL ? 1 : 5 + VALUE_BYTES;
+	if (at < row.len && row.p[at] == ROW_PRESENT)
+		memcpy(&generation, row.p + at + 1, sizeof generation);
+	return generation;
+}
+
 void __wrap_parquet_writer_add(struct parquet_writer *writer, struct bytes row)
 {
 	struct buf *ids = &find_written(writer)->ids;
@@ -52,7 +66,8 @@ void __wrap_parquet_writer_add(struct parquet_writer *writer, struct bytes row)
 		buf_put(ids, row.p + LETTER_AT, (size_t)row.len - LETTER_AT);
 		buf_u8(ids, '\n');
 	} else {
-		buf_put(ids, row.p + ROW_KEY_AT, 8);
+		buf_be32(ids, read_generation(row));
+		buf_put(ids, row.p + ROW_KEY_AT + 4, 4);
 	}
 	__real_parquet_writer_add(writer, row);
 }

@@ -20,6 +20,7 @@
 #define PRODUCERS 2
 #define START_WALL_MS INT64_C(1800000000000)
 #define S3_LOCATION "s3://lake/orders"
+#define CONNECTOR_GROUP "connect-orders"
 #define VALUE_BYTES 10			/* the record's id, the version of its schema, and whether it is poison */
 
 enum service { SERVICE_CLUSTER, SERVICE_STORE, SERVICE_CATALOG, SERVICE_REGISTRY, SERVICES };
@@ -27,9 +28,31 @@ enum service { SERVICE_CLUSTER, SERVICE_STORE, SERVICE_CATALOG, SERVICE_REGISTRY
 /* What becomes of a request. */
 enum fate { FATE_SERVED, FATE_REFUSED, FATE_RESPONSE_LOST, FATE_LATE };
 
-enum history_event { HISTORY_KEPT, HISTORY_CUT, HISTORY_RESTORED, HISTORY_MOVED, HISTORY_RECREATED };
+enum history_event {
+	HISTORY_KEPT,
+	HISTORY_CUT,			/* by an unclean election */
+	HISTORY_RESTORED,
+	HISTORY_CLUSTER_RESTORED,	/* the topic keeps its id */
+	HISTORY_MOVED,
+	HISTORY_RECREATED,
+};
 
-enum engine_commit { ENGINE_KEEPS_FILES, ENGINE_REWRITES, ENGINE_REPLACES };
+enum engine_commit { ENGINE_KEEPS_FILES, ENGINE_REWRITES, ENGINE_REPLACES, ENGINE_APPENDS };
+
+struct group_state {
+	int64_t since_ms;
+	size_t n;			/* so many partitions have an offset */
+	int64_t offsets[PARTITIONS_MAX];
+	char metadata[PARTITIONS_MAX][100];
+};
+
+struct connector {
+	enum { CONNECTOR_IDLE, CONNECTOR_WAITING, CONNECTOR_RUNNING } state;
+	unsigned turns, commits_left;
+	int64_t offsets[PARTITIONS_MAX];
+	int64_t members_until_ms;
+	bool is_hidden;			/* only a channel that starts at its group may read that */
+};
 
 struct cleanup {			/* of the files, some time after another engine's expiry */
 	json_t *expired, *kept;		/* arrays of snapshots; NULL: none is under way */
@@ -45,7 +68,8 @@ struct record {				/* its id is its index in world.records */
 	bool is_gone;			/* compacted, cut off or deleted with its topic: it may be delivered or not */
 	bool has_expired;		/* it is delivered, or named by a gap */
 	bool is_before_start;		/* it may be delivered or not */
-	int rows, letters;		/* found by the checks */
+	bool is_undone;			/* by a restore */
+	int rows, kept_rows, letters;	/* found by the checks */
 };
 
 struct stored_batch {
@@ -93,7 +117,7 @@ struct late_request {
 struct process {
 	struct channel_host host;
 	struct clock clock;
-	struct source source;
+	struct source source, connector;
 	struct buckets buckets;
 	struct catalog catalog;
 	struct decoder decoder;
@@ -107,6 +131,7 @@ struct process {
 	int64_t wake_ms, paused_until_ms, restart_ms;
 	int64_t clock_error_ms;
 	json_t *status;
+	unsigned histories_seen;	/* when it last read its group */
 
 	struct uuid topic_id;		/* this and the next two: as it was last described */
 	int32_t partitions;
@@ -141,12 +166,23 @@ struct world {
 	int32_t partitions;
 	struct log logs[PARTITIONS_MAX];
 	int64_t missing_until_ms;	/* the topic does not exist until then */
-	char note[SOURCE_NOTE_BYTES];
+	struct group_state group, *group_states;	/* the present one, and all by time */
+	size_t group_states_n, group_states_capacity;
 	struct record *records;
 	size_t records_n, records_capacity;
 	int schema_version;
 	enum history_event history;
 	int64_t history_ms;		/* when that has happened */
+	int64_t point_ms;		/* and to when it has gone back */
+	unsigned histories_n;
+	struct uuid original_id;	/* this and the next: of the restore; zero: the channel may not ask for them */
+	int64_t restored_ends[PARTITIONS_MAX];
+	bool knows_ends;		/* the channel can learn them, one way or the other */
+
+	bool has_connector;
+	struct connector connector;
+	char resume_token[80];
+	bool may_double, may_skip;	/* the operator has said so */
 
 	struct object *objects;		/* sorted by URL */
 	size_t objects_n, objects_capacity;
@@ -184,6 +220,11 @@ static inline bool is_calm(void)
 	return world.now_ms >= world.calm_ms;
 }
 
+static inline bool has_compaction(void)
+{
+	return world.seed % 7 < 3;
+}
+
 /* Whether the decoder takes this record's poison by now, as after a change of the registry or the table. */
 static inline bool is_curable(uint64_t id)
 {
@@ -216,6 +257,21 @@ void topic_compact(void);
 void topic_add_partition(void);
 void topic_change_history(enum history_event event);
 void topic_release(void);
+int64_t topic_find_stable_offset(const struct log *log);
+
+/* group.c */
+void group_delete(void);
+void group_restore(int64_t point_ms, const int64_t *ends, bool leaves_marks);
+int group_serve_read(struct source *source, struct group_offset *ret, size_t n, char *ret_note, char *why);
+int group_serve_commit(struct source *source, const int64_t *offsets, size_t n, const char *note, char *why);
+
+/* connector.c */
+extern const struct source_calls connector_calls;
+void connector_tick(void);
+
+/* operator.c */
+bool operator_sees_problem(const json_t *status, const char *code);
+void operator_resume(const json_t *status);
 
 /* bucket.c */
 extern const struct buckets_calls bucket_calls;
@@ -234,9 +290,12 @@ void catalog_set_current(int64_t id);
 void catalog_add_schema(const json_t *update);
 /* The summary of a channel's progress; null: no channel has made the snapshot. */
 struct str catalog_find_progress(const json_t *snapshot);
+/* Of the last commit. False: the table has none. */
+bool catalog_read_progress(struct progress *ret);
 
 /* engine.c */
 void engine_commit(enum engine_commit kind);
+void engine_append_for_sink(struct buf *rows);
 void engine_roll_back(uint32_t steps);
 void engine_add_column(void);
 void engine_upgrade_format(void);

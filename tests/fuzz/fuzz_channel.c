@@ -36,6 +36,7 @@ static void read_progress(struct str text)
 		progress_release(&progress);
 	if (!progress_read(text, &progress, why))
 		return;
+	json_decref(undone_format_condition(&progress));
 	buf_init(&written, PROGRESS_BYTES_MAX);
 	progress_write(&progress, &written);
 	must(progress_read(str_of_bytes(bytes_of_buf(&written)), &again, why));
@@ -59,7 +60,7 @@ static void read_snapshots(const json_t *table)
 {
 	static const struct buckets_calls calls = { .get = refuse_get };
 	const struct expiry_rules rules = { "", INT64_C(1800000000000), 1000, 1000, 100, 3, true };
-	struct channel ch = { .settings = &(struct channel_settings){ .name = "k" },
+	struct channel ch = { .settings = &(struct channel_settings){ .name = "k", .topic = "t" },
 			      .ports.buckets = &(struct buckets){ &calls } };
 	size_t snapshots_n = json_array_size(json_object_get(table, "snapshots"));
 	json_t *run = expiry_find_run(table, &rules), *letters = expiry_find_old_letters(table, &rules);
@@ -88,6 +89,11 @@ static void read_metadata(struct str text)
 	buf_release(&defaults);
 	if (table && metadata_check(table, why)) {
 		(void)metadata_read_partitioning(table, &partition, &column_id, why);
+		struct progress progress = { 0 };
+
+		json_decref(names_list_columns(table, &progress));
+		progress_release(&progress);
+		(void)metadata_allows_bounds(table, 1);
 		read_snapshots(table);
 	}
 	json_decref(table);
@@ -112,5 +118,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	read_progress(text);
 	read_metadata(text);
 	(void)letters_parse_file(bytes_of_str(text), check_letter, NULL);
+	struct restore_mark mark = restore_mark_take(&text);
+
+	must(mark.shared <= mark.end);
 	return 0;
 }

@@ -29,41 +29,57 @@ static int end_group_call(struct kafka_source *source, struct call *call, int er
 	return err;
 }
 
-static int take_note(const struct offset_fetch_response *response, char *ret, char *why)
+static int take_offsets(const struct offset_fetch_response *response, struct group_offset *ret, size_t n,
+			char *ret_note, char *why)
 {
 	if (response->error_code != KAFKA_NONE)
 		return kafka_source_explain_code(response->error_code, why);
-	if (response->topics_n != 1 || response->topics[0].partitions_n != 1)
-		return OK;
-	const struct offset_fetch_response_offset_fetch_response_partition *p = response->topics[0].partitions;
+	/* A partition that the response leaves out would be delivered from its beginning. */
+	if (response->topics_n != 1 || (size_t)response->topics[0].partitions_n != n)
+		return kafka_source_explain_code(KAFKA_UNKNOWN_SERVER_ERROR, why);
+	for (size_t i = 0; i < n; i++) {
+		const struct offset_fetch_response_offset_fetch_response_partition *p =
+			&response->topics[0].partitions[i];
 
-	if (p->error_code != KAFKA_NONE)
-		return kafka_source_explain_code(p->error_code, why);
-	if (p->metadata.len > 0)
-		(void)snprintf(ret, SOURCE_NOTE_BYTES, "%.*s", (int)p->metadata.len, p->metadata.p);
+		if (p->error_code != KAFKA_NONE)
+			return kafka_source_explain_code(p->error_code, why);
+		if ((size_t)p->partition_index >= n || p->committed_offset > INT64_MAX / 2)
+			return kafka_source_explain_code(KAFKA_OFFSET_OUT_OF_RANGE, why);
+		struct str note = p->metadata;
+
+		ret[p->partition_index].offset = p->committed_offset >= 0 ? p->committed_offset : SOURCE_NO_OFFSET;
+		ret[p->partition_index].mark = restore_mark_take(&note);
+		if (p->partition_index == 0 && note.len > 0)
+			(void)snprintf(ret_note, SOURCE_NOTE_BYTES, "%.*s", (int)note.len, note.p);
+	}
 	return OK;
 }
 
-int kafka_source_read_note(struct source *port, char *ret, char *why)
+int kafka_source_read_offsets(struct source *port, struct group_offset *ret, size_t n, char *ret_note, char *why)
 {
 	struct kafka_source *source = (struct kafka_source *)port;
-	int32_t partition = 0;
-	struct offset_fetch_request_offset_fetch_request_topic topic = { str_of(source->topic), &partition, 1 };
+	int32_t *partitions = mem_alloc(n * sizeof *partitions);
+	struct offset_fetch_request_offset_fetch_request_topic topic = { str_of(source->topic), partitions,
+									 (int32_t)n };
 	struct offset_fetch_request request;
 	struct call call;
 
+	for (int32_t i = 0; i < topic.partition_indexes_n; i++)
+		partitions[i] = i;
 	wire_init(&wire_offset_fetch_request, &request);
 	request.group_id = str_of(source->group);
 	request.topics = &topic;
 	request.topics_n = 1;
-	ret[0] = 0;
+	ret_note[0] = 0;
+	request.require_stable = true;
 	int err = call_coordinator(source, &call,
 				   (struct kafka_request){ KAFKA_OFFSET_FETCH, OFFSET_FETCH_VERSION, &request,
 							   .timeout_ms = CALL_TIMEOUT_MS },
 				   why);
 
 	if (err == OK)
-		err = take_note(call.response, ret, why);
+		err = take_offsets(call.response, ret, n, ret_note, why);
+	mem_free(partitions);
 	return end_group_call(source, &call, err);
 }
 
@@ -101,7 +117,7 @@ int kafka_source_commit_offsets(struct source *port, const int64_t *offsets, siz
 	return end_group_call(source, &call, err);
 }
 
-/* ---- the group at which a channel starts ---- */
+/* ---- other writers' groups ---- */
 
 static int count_consumer_members(struct kafka_source *source, bool *ret_has_members, char *why)
 {
@@ -147,50 +163,16 @@ static int count_classic_members(struct kafka_source *source, bool *ret_is_class
 	return end_group_call(source, &call, err);
 }
 
-static int take_offsets(const struct offset_fetch_response *response, int64_t *ret, size_t n, char *why)
-{
-	if (response->error_code != KAFKA_NONE)
-		return kafka_source_explain_code(response->error_code, why);
-	/* A partition that the response leaves out would be delivered from its beginning. */
-	if (response->topics_n != 1 || (size_t)response->topics[0].partitions_n != n)
-		return kafka_source_explain_code(KAFKA_UNKNOWN_SERVER_ERROR, why);
-	for (size_t i = 0; i < n; i++) {
-		const struct offset_fetch_response_offset_fetch_response_partition *p =
-			&response->topics[0].partitions[i];
-
-		if (p->error_code != KAFKA_NONE)
-			return kafka_source_explain_code(p->error_code, why);
-		if ((size_t)p->partition_index >= n || p->committed_offset > INT64_MAX / 2)
-			return kafka_source_explain_code(KAFKA_OFFSET_OUT_OF_RANGE, why);
-		ret[p->partition_index] = p->committed_offset >= 0 ? p->committed_offset : SOURCE_NO_OFFSET;
-	}
-	return OK;
-}
-
 static int fetch_offsets(struct kafka_source *source, int64_t *ret, size_t n, char *why)
 {
-	int32_t *partitions = mem_alloc(n * sizeof *partitions);
-	struct offset_fetch_request_offset_fetch_request_topic topic = { str_of(source->topic), partitions,
-									 (int32_t)n };
-	struct offset_fetch_request request;
-	struct call call;
+	struct group_offset *offsets = mem_alloc(n * sizeof *offsets);
+	char note[SOURCE_NOTE_BYTES];
+	int err = kafka_source_read_offsets(&source->source, offsets, n, note, why);
 
-	for (int32_t i = 0; i < topic.partition_indexes_n; i++)
-		partitions[i] = i;
-	wire_init(&wire_offset_fetch_request, &request);
-	request.group_id = str_of(source->group);
-	request.topics = &topic;
-	request.topics_n = 1;
-	request.require_stable = true;
-	int err = call_coordinator(source, &call,
-				   (struct kafka_request){ KAFKA_OFFSET_FETCH, OFFSET_FETCH_VERSION, &request,
-							   .timeout_ms = CALL_TIMEOUT_MS },
-				   why);
-
-	if (err == OK)
-		err = take_offsets(call.response, ret, n, why);
-	mem_free(partitions);
-	return end_group_call(source, &call, err);
+	for (size_t i = 0; i < n; i++)
+		ret[i] = offsets[i].offset;
+	mem_free(offsets);
+	return err;
 }
 
 static bool has_offset(const int64_t *offsets, size_t n)
@@ -201,17 +183,21 @@ static bool has_offset(const int64_t *offsets, size_t n)
 	return false;
 }
 
-int kafka_source_read_group(struct source *port, int64_t *ret_offsets, size_t n, bool *ret_has_members, char *why)
+int kafka_source_read_group(struct source *port, const char *group, int64_t *ret_offsets, size_t n,
+			    bool *ret_has_members, char *why)
 {
 	struct kafka_source *source = (struct kafka_source *)port;
 	bool is_classic = false;
+
+	source->group = group;
+	source->coordinator = (struct kafka_route){ KAFKA_ROUTE_GROUP, KAFKA_NO_NODE, .key = group };
 	int err = fetch_offsets(source, ret_offsets, n, why);
 
 	*ret_has_members = false;
-	if (err != OK || !has_offset(ret_offsets, n))
+	if (err != OK)
 		return err;
 	err = count_classic_members(source, &is_classic, ret_has_members, why);
-	if (err == OK && !is_classic)
+	if (err == OK && !is_classic && has_offset(ret_offsets, n))
 		err = count_consumer_members(source, ret_has_members, why);
 	/* The last member may have committed between the first request and its departure. */
 	return err == OK ? fetch_offsets(source, ret_offsets, n, why) : err;

@@ -31,7 +31,8 @@
 
 int kafka_source_explain_code(int16_t code, char *why)
 {
-	bool is_denied = code == KAFKA_TOPIC_AUTHORIZATION_FAILED || code == KAFKA_GROUP_AUTHORIZATION_FAILED;
+	bool is_denied = code == KAFKA_TOPIC_AUTHORIZATION_FAILED || code == KAFKA_GROUP_AUTHORIZATION_FAILED ||
+			 code == KAFKA_CLUSTER_AUTHORIZATION_FAILED;
 
 	(void)snprintf(why, CHANNEL_WHY_BYTES, "the broker responds with %s", kafka_error_name(code));
 	return is_denied ? E_PERM : E_IO;
@@ -293,6 +294,49 @@ static int find_epoch_end(struct source *port, int32_t partition, int32_t epoch,
 	return err;
 }
 
+/* ---- restores ---- */
+
+static int take_restored_ends(struct call *call, const struct uuid *original, int64_t *ret_ends, size_t n)
+{
+	const struct describe_restores_response *response = call->response;
+	struct arena *arena = &call->storage.arena;
+	struct restore_operation op;
+
+	if (response->operations_n != 1)
+		return E_NOENT;
+	struct bytes encoded = response->operations[0];
+
+	if (wire_decode(&wire_restore_operation, 0, encoded.p, (size_t)encoded.len, arena, &op) != OK)
+		return E_NOENT;
+	if (!uuid_eq(&op.new_id, &call->source->topic_id) || !uuid_eq(&op.source_topic_id, original))
+		return E_NOENT;
+	const struct restore_report_topic *topic = restore_mark_find_ends(&op, arena);
+
+	for (size_t p = 0; topic && p < n; p++)
+		ret_ends[p] = p < (size_t)topic->ends_n ? max(topic->ends[p], 0) : 0;
+	return topic ? OK : E_NOENT;
+}
+
+static int find_restore(struct source *port, const struct uuid *original, int64_t *ret_ends, size_t n, char *why)
+{
+	struct kafka_source *source = (struct kafka_source *)port;
+	struct describe_restores_request request = { str_of(source->topic) };
+	struct call call;
+
+	kafka_source_start_call(source, &call, (struct kafka_route){ KAFKA_ROUTE_ANY, .node = KAFKA_NO_NODE },
+				(struct kafka_request){ KAFKA_DESCRIBE_RESTORES, 0, &request,
+							.timeout_ms = CALL_TIMEOUT_MS });
+	int err = kafka_source_wait(&call, why);
+	const struct describe_restores_response *response = call.response;
+
+	if (err == OK && response->error_code != KAFKA_NONE)
+		err = kafka_source_explain_code(response->error_code, why);
+	if (err == OK)
+		err = take_restored_ends(&call, original, ret_ends, n);
+	kafka_source_end_call(&call);
+	return err;
+}
+
 /* ---- opening ---- */
 
 /* The files are read again, since certificates are renewed while the channel runs. If that fails, the old ones stay. */
@@ -332,7 +376,8 @@ struct source *kafka_source_new(struct client_config *config, const char *topic,
 		.list_offsets = list_offsets,
 		.poll = kafka_source_poll,
 		.find_epoch_end = find_epoch_end,
-		.read_note = kafka_source_read_note,
+		.find_restore = find_restore,
+		.read_offsets = kafka_source_read_offsets,
 		.commit_offsets = kafka_source_commit_offsets,
 		.read_group = kafka_source_read_group,
 	};

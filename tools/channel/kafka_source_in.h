@@ -60,8 +60,9 @@ int kafka_source_explain_code(int16_t code, char *why);
 
 size_t kafka_source_poll(struct source *source, const int64_t *offsets, size_t n, uint32_t wait_ms,
 			 const struct fetched **ret);
-int kafka_source_read_note(struct source *source, char *ret, char *why);
+int kafka_source_read_offsets(struct source *source, struct group_offset *ret, size_t n, char *ret_note, char *why);
 int kafka_source_commit_offsets(struct source *source, const int64_t *offsets, size_t n, const char *note, char *why);
-int kafka_source_read_group(struct source *source, int64_t *ret_offsets, size_t n, bool *ret_has_members, char *why);
+int kafka_source_read_group(struct source *source, const char *group, int64_t *ret_offsets, size_t n,
+			    bool *ret_has_members, char *why);
 
 #endif

@@ -21,7 +21,7 @@
 
 #define ROLE "channel"
 #define STOP_SECONDS 9			/* for the last commit; what is not committed is read again */
-#define GROUP_PREFIX "moldau-channel-"
+#define GROUP_PREFIX RESTORE_MARK_GROUP_PREFIX
 #define START_LOGIN "start.sasl."
 #define CONTROL_LOGIN "start.control.sasl."
 
@@ -247,8 +247,8 @@ static void open_start_ports(const char *file, const struct properties *properti
 
 	read_client_settings(file, properties, START_LOGIN, &group_client);
 	read_client_settings(file, properties, CONTROL_LOGIN, &control_client);
-	ports->start_group = kafka_source_new(&group_client, settings->topic, settings->start_group);
-	ports->control_topic = kafka_source_new(&control_client, settings->control_topic, settings->start_group);
+	ports->other_groups = kafka_source_new(&group_client, settings->topic, "");
+	ports->control_topic = kafka_source_new(&control_client, settings->control_topic, "");
 }
 
 static void open_ports(const char *file, const struct properties *properties, const struct channel_settings *settings,
@@ -261,7 +261,7 @@ static void open_ports(const char *file, const struct properties *properties, co
 	read_client_settings(file, properties, NULL, &client);
 	(void)snprintf(group, sizeof group, GROUP_PREFIX "%s", settings->name);
 	ports->source = kafka_source_new(&client, settings->topic, channel_get_setting(properties, "group.id", group));
-	if (settings->start == START_AT_GROUP)
+	if (settings->start == START_AT_GROUP || settings->is_iceberg)
 		open_start_ports(file, properties, settings, ports);
 	ports->buckets = buckets_open(properties, why);
 	if (!ports->buckets)

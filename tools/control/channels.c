@@ -393,11 +393,45 @@ static int suspend_channel(const struct channels_command *cmd)
 	return status;
 }
 
+static int preview_resumption(const struct channels_command *cmd, json_t *channel, const json_t *plan)
+{
+	if (!is_in_state(channel, "SUSPENDED")) {
+		cli_error("the channel is not suspended", record_text(channel, "status"), NULL);
+		return CLI_FAILED;
+	}
+	if (cli_json(cmd->cli) || !plan)
+		show_channel(cmd, channel);
+	return record_int(plan, "unknown") == 0 ? CLI_OK : CLI_FAILED;
+}
+
+static int resume_as_planned(const struct channels_command *cmd, json_t *request, json_t *channel)
+{
+	const json_t *plan = record_get(channel, "moldau.status.resume_plan");
+	int status;
+
+	if (plan)
+		channels_print_plan(plan, cli_json(cmd->cli) ? stderr : stdout);
+	if (cli_has(cmd->cli, "dry-run"))
+		status = preview_resumption(cmd, channel, plan);
+	else if ((status = change_channel(cmd, "PUT", "/resume", json_incref(request))) == CLI_OK)
+		status = follow_change(cmd, "UPDATING");
+	if (status != CLI_OK)
+		channels_print_choices(plan);
+	else if (record_int(plan, "unknown") > 0)
+		fputs("The records that were not known are handled as you have said. That was not checked.\n", stderr);
+	return status;
+}
+
 static int resume_channel(const struct channels_command *cmd)
 {
-	int status = change_channel(cmd, "PUT", "/resume", channels_build_resume_request(cmd));
+	json_t *request = channels_build_resume_request(cmd), *channel = NULL;
+	int status = fetch_channel(cmd, &channel);
 
-	return status == CLI_OK ? follow_change(cmd, "UPDATING") : status;
+	if (status == CLI_OK)
+		status = channel ? resume_as_planned(cmd, request, channel) : report_missing(cmd);
+	json_decref(channel);
+	json_decref(request);
+	return status;
 }
 
 static bool has_redelivered(const json_t *channel)
@@ -508,7 +542,11 @@ static const struct cli_option options[] = {
 	{ "catalog-sigv4", true, "SERVICE", "create, update: sign with the bucket's key, for s3tables or glue" },
 	{ "catalog-ca", true, "FILE", "create, update: the CA of the catalog (default the system's)" },
 	{ "no-maintenance", false, NULL, "create: the catalog expires snapshots and removes orphans itself" },
-	{ "from", true, "WHERE", "resume: after a change of the topic: earliest, latest, or a time such as 2h (ago)" },
+	{ "dry-run", false, NULL, "resume: only show what is known of the records" },
+	{ "allow-duplicates", false, NULL, "resume: deliver records even if the destination may have them" },
+	{ "allow-gaps", false, NULL, "resume: skip records even if the destination may lack them" },
+	{ "offsets", true, "P:OFFSET,...", "resume: the first new records, where the channel cannot tell" },
+	{ "from", true, "WHERE", "resume: the same by a time such as 2h (ago); or earliest, or latest" },
 	{ "no-wait", false, NULL, "all that change it: return once the request is accepted" },
 	{ "endpoint-url", true, "URL", "the control plane (default $AWS_ENDPOINT_URL, or http://127.0.0.1:9080)" },
 	{ "ca-bundle", true, "FILE", "the CA of an https endpoint (default $AWS_CA_BUNDLE, or the system's)" },
@@ -575,6 +613,10 @@ int cmd_channels(int argc, char **argv)
 
 	if (verb < 0)
 		return CLI_USAGE;
+	if (cli_has(&c, "dry-run") && run[verb] != resume_channel) {
+		cli_error("--dry-run is only for resume", NULL, NULL);
+		return CLI_USAGE;
+	}
 	(void)cli_json(&c);		/* refuses a wrong --output before anything is changed */
 	cli_require_single(&c, "topic");
 	cli_require_single(&c, "cluster");

@@ -29,5 +29,8 @@ bool channels_matches_request(const json_t *channel, const json_t *request);
 /* channels_show.c */
 void channels_print_list(const json_t *channels);
 void channels_print_description(const json_t *channel);
+/* The resume_plan of a status, and the choices if that is not decided. */
+void channels_print_plan(const json_t *plan, FILE *out);
+void channels_print_choices(const json_t *plan);
 
 #endif

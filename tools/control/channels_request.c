@@ -440,6 +440,12 @@ json_t *channels_build_resume_request(const struct channels_command *cmd)
 		set_choice(request, "from", from);
 	else if (from)
 		json_object_set_new(request, "fromMs", json_integer(cli_time(cmd->cli, "from", 0)));
+	if (cli_has(cmd->cli, "offsets"))
+		json_object_set_new(request, "offsets", record_string(cli_value(cmd->cli, "offsets", "")));
+	if (cli_has(cmd->cli, "allow-duplicates"))
+		json_object_set_new(request, "allowDuplicates", json_true());
+	if (cli_has(cmd->cli, "allow-gaps"))
+		json_object_set_new(request, "allowGaps", json_true());
 	return request;
 }
 

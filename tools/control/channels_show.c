@@ -6,6 +6,7 @@
 #include "tools/backup/session.h"
 
 #define FIGURE_BYTES 32
+#define CONDITION_CHARS "ABDENORTWabcdefghijklmnopqrstuvwxyz0123456789_(),<=> "
 
 /* "-" while the channel's process has not reported. */
 static const char *format_count(const json_t *channel, const char *name, char room[FIGURE_BYTES])
@@ -93,6 +94,17 @@ static void print_problems(const json_t *channel)
 	}
 }
 
+/* A condition that is cut short would delete other rows, so it is not printed as a line of limited length. */
+static void print_undone_rows(const json_t *channel)
+{
+	const char *condition = record_text(channel, "moldau.status.undone_rows");
+
+	if (!condition[0] || condition[strspn(condition, CONDITION_CHARS)])
+		return;
+	printable_line(stdout, "%-13s DELETE FROM %s", "undone rows", record_text(channel, "moldau.destination"));
+	printf("%-13s WHERE %s;\n", "", condition);
+}
+
 void channels_print_description(const json_t *channel)
 {
 	bool is_table = channel_request_get_iceberg(channel) != NULL;
@@ -118,8 +130,53 @@ void channels_print_description(const json_t *channel)
 		print_line("redelivered", format_count(channel, "redelivered", room));
 	if (record_int(channel, "moldau.status.missed_offsets") > 0)
 		print_line("missed", format_count(channel, "missed_offsets", room));
+	print_undone_rows(channel);
 	if (retention_ms > 0)
 		printable_line(stdout, "%-13s stay for at least %s", "snapshots", backup_duration(retention_ms, room));
 	print_line("arn", record_text(channel, "channelArn"));
 	json_decref(values);
+}
+
+static void add_offsets_cell(struct cli_table *table, long long first, long long end)
+{
+	if (first < end)
+		cli_table_cell(table, "%lld to %lld", first, end - 1);
+	else
+		cli_table_cell(table, "-");
+}
+
+void channels_print_plan(const json_t *plan, FILE *out)
+{
+	static const char *const heads[] = { ">PARTITION", "DELIVERED", "NOT-KNOWN", "TO-ADD", "UNDONE" };
+	const json_t *partitions = record_get(plan, "partitions");
+	struct cli_table *table = cli_table_new(5, heads);
+
+	for (size_t i = 0; i < json_array_size(partitions); i++) {
+		const json_t *range = json_array_get(partitions, i);
+		int64_t low = record_int(range, "low"), high = record_int(range, "high");
+
+		cli_table_cell(table, "%lld", (long long)record_int(range, "partition"));
+		add_offsets_cell(table, record_int(range, "start"), low);
+		add_offsets_cell(table, low, high);
+		add_offsets_cell(table, high, record_int(range, "end"));
+		add_offsets_cell(table, low, low + record_int(range, "undone"));
+	}
+	printable_line(out, "%s", record_text(plan, "basis"));
+	cli_table_print(table, out);
+	fprintf(out, "Offsets in all: %lld delivered, %lld not known, %lld to add, %lld undone.\n\n",
+		(long long)record_int(plan, "present"), (long long)record_int(plan, "unknown"),
+		(long long)record_int(plan, "added"), (long long)record_int(plan, "undone"));
+	fflush(out);
+}
+
+void channels_print_choices(const json_t *plan)
+{
+	if (record_int(plan, "unknown") == 0)
+		return;
+	fputs("The facts do not decide where the channel goes on. Choose one of these:\n"
+	      "  --allow-duplicates     delivers the records that are not known, and skips none\n"
+	      "  --allow-gaps           skips them, and doubles none\n"
+	      "  --offsets 0:120,1:97   goes on at these offsets, which you know to be the first new ones\n"
+	      "  --from TIME            the same by the records' timestamps, if those rise with the offsets\n",
+	      stderr);
 }

@@ -211,6 +211,7 @@ static bool is_taken(const json_t *columns, const char *name, bool is_top)
 		"kafka_timestamp_hour",
 		"kafka_value_type",
 		"kafka_key_fields",
+		"kafka_generation",
 		/* Spark and Trino refuse to read, or to delete from, a table that has one of their metadata columns. */
 		"_file",
 		"_pos",

@@ -53,7 +53,7 @@ void table_end_delivery(struct channel *ch)
 /* ---- the request ---- */
 
 /* A new string. */
-static json_t *format_progress(struct channel *ch, const struct snapshot_identity *snapshot)
+static json_t *format_progress(struct channel *ch, const struct snapshot_identity *snapshot, bool with_previous)
 {
 	struct buf text;
 
@@ -61,7 +61,10 @@ static json_t *format_progress(struct channel *ch, const struct snapshot_identit
 	ch->next.snapshot_id = snapshot->id;
 	ch->next.snapshot_sequence = snapshot->sequence;
 	buf_init(&text, PROGRESS_BYTES_MAX);
-	progress_write(&ch->next, &text);
+	if (with_previous)
+		progress_write_with_previous(&ch->next, &ch->base, &text);
+	else
+		progress_write(&ch->next, &text);
 	must(!text.bad);
 	json_t *progress = json_stringn((const char *)text.p, text.len);
 
@@ -88,7 +91,9 @@ static int put_lists(struct channel *ch, struct append *append)
 		append->snapshot.identity = identity;
 		return OK;
 	}
-	json_t *progress = format_progress(ch, &identity);
+	/* The table may be rolled back to another engine's snapshot after all earlier ones have expired. */
+	bool follows_other = ch->base.number > 0 && parent_id != ch->base.snapshot_id;
+	json_t *progress = format_progress(ch, &identity, follows_other);
 
 	err = snapshot_put_list(ch, &append->snapshot, &identity, metadata_find_snapshot(metadata, parent_id),
 				json_string_value(progress));
@@ -146,6 +151,9 @@ static json_t *make_request(struct channel *ch, const struct append *append)
 
 	metadata_make_key(ch->destination->progress_name, key);
 	json_object_set_new(summary, key, progress_format_summary(&ch->next));
+	json_t *properties = json_pack("{so}", key, format_progress(ch, identity, false));
+
+	table_add_row_count(ch, summary, properties);
 	/* Setting the branch replaces it whole, with the retention that its owner has given it. */
 	json_t *main_branch = json_object_get(json_object_get(table->metadata, "refs"), "main");
 	json_t *move = json_pack("{ss ss ss sI}", "action", "set-snapshot-ref", "ref-name", "main", "type", "branch",
@@ -158,8 +166,7 @@ static json_t *make_request(struct channel *ch, const struct append *append)
 		letters_tag_add_updates(ch, &append->tag, time_ms - 1, request);
 	table_add_update(request, snapshot_format_update(ch, &append->snapshot, time_ms, summary));
 	table_add_update(request, move);
-	table_add_update(request, json_pack("{ss s{so}}", "action", "set-properties", "updates", key,
-					    format_progress(ch, identity)));
+	table_add_update(request, json_pack("{ss so}", "action", "set-properties", "updates", properties));
 	return request;
 }
 

@@ -270,19 +270,6 @@ const json_t *metadata_find_ancestor_with(const json_t *table, const char *key)
 	return snapshot;
 }
 
-bool metadata_has_sink_commits(const json_t *table)
-{
-	json_t *history = metadata_list_history(table), *value;
-	bool is_found = false;
-	const char *key;
-
-	for (size_t i = 0; i < json_array_size(history); i++)
-		json_object_foreach(json_object_get(json_array_get(history, i), "summary"), key, value)
-			is_found |= str_has_prefix(str_of(key), STR(METADATA_SINK_PREFIX));
-	json_decref(history);
-	return is_found;
-}
-
 /* ---- checks ---- */
 
 static bool refuse(char *why, const char *reason)

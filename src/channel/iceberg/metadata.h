@@ -47,7 +47,6 @@ bool metadata_allows_bounds(const json_t *table, int32_t column_id);
 bool metadata_has_row_ids(const json_t *table);
 /* 0 without a snapshot; -1: its summary does not say. */
 int64_t metadata_count_rows(const json_t *snapshot);
-bool metadata_has_sink_commits(const json_t *table);
 /* Whether the table's first schema lacks a column of this name, or is no longer known. */
 bool metadata_was_made_without(const json_t *table, const char *name);
 /* Whether the current snapshot was written when the table had a column of this name. */

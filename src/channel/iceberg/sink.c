@@ -8,7 +8,6 @@
 #include <stdio.h>
 
 #include "auth/json.h"
-#include "base/array.h"
 #include "base/minmax.h"
 #include "base/strings.h"
 #include "channel/iceberg/metadata.h"
@@ -18,13 +17,11 @@
 #include "wire/outcome.h"
 
 #define EVENT_TYPE "DataWritten\""	/* each event begins with its Avro schema */
-#define POLL_MS 200
-#define STALL_MS 15000
 
 struct scan {
 	struct channel *ch;
 	int64_t *offsets;		/* by partition; SOURCE_NO_OFFSET: it has been read to its end */
-	size_t partitions_n, left_n;
+	size_t partitions_n;
 	struct buf group, table;	/* their names as Avro's strings */
 	bool has_found;
 };
@@ -45,6 +42,28 @@ static struct str parse_control_topic(const char *key, const char *group)
 	return rest;
 }
 
+void sink_note_commit(const json_t *snapshot, const json_t *ignored, struct other_writers *others)
+{
+	const char *key;
+	json_t *value;
+
+	json_object_foreach(json_object_get(snapshot, "summary"), key, value) {
+		struct str rest = str_of(key);
+
+		if (!str_skip_prefix(&rest, METADATA_SINK_PREFIX))
+			continue;
+		/* Both the topic and the group may have dots. */
+		const char *dot = strstr(rest.p, "." CONNECT_GROUP_PREFIX);
+
+		if (!dot)
+			dot = strchr(rest.p, '.');
+		if (!dot || json_object_get(ignored, dot + 1))
+			continue;
+		(void)snprintf(others->sink_group, sizeof others->sink_group, "%s", dot + 1);
+		others->sink_sequence = metadata_get_number(snapshot, "sequence-number", 0);
+	}
+}
+
 /* A snapshot names only the partitions from which the sink has read since it started, so the highest offsets count. */
 static void merge_positions(json_t *positions, struct str text)
 {
@@ -58,7 +77,8 @@ static void merge_positions(json_t *positions, struct str text)
 }
 
 /* Returns whether the sink has committed to the table. ret_other names a control topic other than the setting's. */
-static bool find_positions(const struct channel *ch, json_t *positions, char ret_other[CHANNEL_NAME_MAX])
+static bool find_positions(const struct channel *ch, const char *group, json_t *positions,
+			   char ret_other[CHANNEL_NAME_MAX])
 {
 	json_t *history = metadata_list_history(table_of(ch)->metadata), *value;
 	bool is_found = false;
@@ -67,7 +87,7 @@ static bool find_positions(const struct channel *ch, json_t *positions, char ret
 	ret_other[0] = 0;
 	for (size_t i = 0; i < json_array_size(history); i++) {
 		json_object_foreach(json_object_get(json_array_get(history, i), "summary"), key, value) {
-			struct str topic = parse_control_topic(key, ch->settings->start_group);
+			struct str topic = parse_control_topic(key, group);
 
 			if (topic.len < 0)
 				continue;
@@ -118,11 +138,11 @@ static void scan_batch(struct scan *scan, const struct batch_head *head, const u
 			scan->has_found = true;
 }
 
-/* Returns whether the partition has advanced. */
-static bool scan_response(struct scan *scan, const struct fetched *fetched)
+static int64_t scan_response(void *ctx, const struct fetched *fetched)
 {
 	const struct fetch_response_partition_data *data = fetched->data;
-	int64_t *offset = &scan->offsets[fetched->partition];
+	struct scan *scan = ctx;
+	int64_t offset = fetched->offset;
 	struct outcome_walk walk = outcome_walk_begin(data, true);
 	size_t left = (size_t)max(data->records.len, 0);
 	const uint8_t *at = data->records.p, *batch;
@@ -133,42 +153,10 @@ static bool scan_response(struct scan *scan, const struct fetched *fetched)
 
 		if (!is_aborted && !(head.attributes & BATCH_CONTROL))
 			scan_batch(scan, &head, batch, fetched->offset);
-		*offset = max(*offset, batch_last_offset(&head) + 1);
+		offset = max(offset, batch_last_offset(&head) + 1);
 	}
 	/* Not the last stable offset: the event's transaction may have ended for the group, and not yet here. */
-	if (*offset >= data->high_watermark) {
-		*offset = SOURCE_NO_OFFSET;
-		scan->left_n--;
-	}
-	return *offset != fetched->offset;
-}
-
-static int scan_to_end(struct scan *scan)
-{
-	struct channel *ch = scan->ch;
-	struct source *source = ch->ports.control_topic;
-	int64_t deadline_ms = channel_now_ms(ch) + STALL_MS;
-
-	while (scan->left_n > 0 && !scan->has_found) {
-		const struct fetched *responses;
-		size_t n = source->calls->poll(source, scan->offsets, scan->partitions_n, POLL_MS, &responses);
-
-		for (const struct fetched *r = responses; r < array_end(responses, n); r++) {
-			if ((size_t)r->partition >= scan->partitions_n || r->offset != scan->offsets[r->partition])
-				continue;
-			if (r->err != OK) {
-				(void)snprintf(ch->why, sizeof ch->why, "%s", r->why ? r->why : "it was truncated");
-				return r->err;
-			}
-			if (scan_response(scan, r))
-				deadline_ms = channel_now_ms(ch) + STALL_MS;
-		}
-		if (channel_is_stopping(ch) || channel_now_ms(ch) > deadline_ms) {
-			(void)snprintf(ch->why, sizeof ch->why, "a transaction is open, or a broker does not respond");
-			return E_IO;
-		}
-	}
-	return OK;
+	return scan->has_found || offset >= data->high_watermark ? SOURCE_NO_OFFSET : offset;
 }
 
 static int find_first_offsets(struct scan *scan, const json_t *positions)
@@ -181,7 +169,7 @@ static int find_first_offsets(struct scan *scan, const json_t *positions)
 		(void)snprintf(scan->ch->why, sizeof scan->ch->why, "it does not exist");
 	if (err != OK)
 		return err;
-	scan->left_n = scan->partitions_n = (size_t)topic.partitions;
+	scan->partitions_n = (size_t)topic.partitions;
 	scan->offsets = mem_alloc(scan->partitions_n * sizeof *scan->offsets);
 	struct offset_query *starts = mem_alloc(scan->partitions_n * sizeof *starts);
 
@@ -198,7 +186,7 @@ static int find_first_offsets(struct scan *scan, const json_t *positions)
 	return err;
 }
 
-static int check_control_topic(struct channel *ch, const json_t *positions, bool has_sink)
+static int check_control_topic(struct channel *ch, const char *group, const json_t *positions, bool has_sink)
 {
 	const struct channel_settings *settings = ch->settings;
 	struct scan scan = { .ch = ch };
@@ -206,12 +194,12 @@ static int check_control_topic(struct channel *ch, const json_t *positions, bool
 
 	buf_init(&scan.group, INT32_MAX);
 	buf_init(&scan.table, INT32_MAX);
-	avro_put_bytes(&scan.group, bytes_of_str(str_of(settings->start_group)));
+	avro_put_bytes(&scan.group, bytes_of_str(str_of(group)));
 	avro_put_bytes(&scan.table, bytes_of_str(str_of(settings->table_name)));
 	int err = find_first_offsets(&scan, positions);
 
 	if (err == OK)
-		err = scan_to_end(&scan);
+		err = scan_topic(ch, ch->ports.control_topic, scan.offsets, scan.partitions_n, scan_response, &scan);
 	buf_release(&scan.group);
 	buf_release(&scan.table);
 	mem_free(scan.offsets);
@@ -229,11 +217,11 @@ static int check_control_topic(struct channel *ch, const json_t *positions, bool
 	return OK;
 }
 
-int table_check_sink(struct channel *ch)
+int table_check_sink(struct channel *ch, const char *group)
 {
 	json_t *positions = json_object();
 	char other[CHANNEL_NAME_MAX];
-	bool has_sink = find_positions(ch, positions, other);
+	bool has_sink = find_positions(ch, group, positions, other);
 	int err = OK;
 
 	if (other[0])
@@ -241,8 +229,8 @@ int table_check_sink(struct channel *ch)
 				    "the sink's control topic is %s, and not %s. Name it in the channel's settings",
 				    other, ch->settings->control_topic);
 	/* An engine may have expired the sink's snapshots. None of its files is then known to be in the table. */
-	else if (has_sink || str_has_prefix(str_of(ch->settings->start_group), STR("connect-")))
-		err = check_control_topic(ch, positions, has_sink);
+	else if (has_sink || str_has_prefix(str_of(group), STR(CONNECT_GROUP_PREFIX)))
+		err = check_control_topic(ch, group, positions, has_sink);
 	json_decref(positions);
 	return err;
 }

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "auth/json.h"
+#include "base/conf.h"
 #include "base/minmax.h"
 #include "base/mutant.h"
 #include "base/strings.h"
@@ -16,6 +17,8 @@
 
 #define REPLACED_PREFIX "moldau.replaced."	/* and a delivery: the table was replaced after that one */
 #define REPLACED_KEY_BYTES (sizeof REPLACED_PREFIX + PROGRESS_ID_BYTES)
+#define ROWS_PREFIX "moldau.rows."		/* and a name: "DELIVERY:ROWS" of the table after its last commit */
+#define COMMITS_DURING_COPY_MAX 1000
 
 /* ---- the channel's own ---- */
 
@@ -52,7 +55,7 @@ void table_note_replacement(struct channel *ch, const struct progress *last)
 }
 
 /* E_RANGE: the list has no progress, because an engine has written it anew. */
-static int read_from_list(struct channel *ch, const json_t *snapshot, struct progress *ret)
+static int read_from_list(struct channel *ch, const json_t *snapshot, bool wants_previous, struct progress *ret)
 {
 	const char *url = json_member_str(snapshot, "manifest-list").p;
 	struct buf content, text;
@@ -65,7 +68,9 @@ static int read_from_list(struct channel *ch, const json_t *snapshot, struct pro
 
 	if (err == OK && !manifest_list_read_note(bytes_of_buf(&content), &text))
 		err = E_RANGE;
-	if (err == OK && !progress_read(str_of_bytes(bytes_of_buf(&text)), ret, ch->why))
+	if (err == OK && wants_previous && !progress_read_previous(str_of_bytes(bytes_of_buf(&text)), ret))
+		err = E_RANGE;
+	if (err == OK && !wants_previous && !progress_read(str_of_bytes(bytes_of_buf(&text)), ret, ch->why))
 		err = E_BAD;
 	buf_release(&content);
 	buf_release(&text);
@@ -89,7 +94,7 @@ static int read_from_snapshot(struct channel *ch, const json_t *snapshot, struct
 		progress_copy(ret, &ch->base);
 		return OK;
 	}
-	return read_from_list(ch, snapshot, ret);
+	return read_from_list(ch, snapshot, false, ret);
 }
 
 /* Whether the table descends from the channel's last commit, although the snapshots between them have expired. */
@@ -108,21 +113,6 @@ static bool descends_from(const json_t *table, const json_t *oldest, const struc
 	return metadata_find_snapshot(table, last->snapshot_id) == NULL;
 }
 
-/* CREATE OR REPLACE begins a new history and keeps the properties. Its rows are usually a copy of the old ones. */
-static void note_lost_progress(const json_t *table, const json_t *oldest, const struct progress *last,
-			       struct stored *ret)
-{
-	bool is_newer = metadata_get_number(oldest, "sequence-number", 0) > last->snapshot_sequence;
-
-	memcpy(ret->lost_series, last->series, sizeof ret->lost_series);
-	if (last->number > 0 && is_newer && ret->rows != 0) {
-		const json_t *snapshot = metadata_find_snapshot(table, last->snapshot_id);
-
-		progress_copy(&ret->replaced, last);
-		ret->rows_before = snapshot ? metadata_count_rows(snapshot) : -1;
-	}
-}
-
 /* The letters and receipts of the later commits are still in the bucket. */
 static void note_rollback(const struct progress *last, struct progress *found)
 {
@@ -136,23 +126,119 @@ static void note_rollback(const struct progress *last, struct progress *found)
 	found->abandoned_to = last->number;
 }
 
+/* The channel's first commit on top of the current snapshot or of an ancestor, which a rollback has abandoned. */
+static const json_t *find_abandoned_commit(const json_t *table, const char *key, bool *ret_has_same_rows)
+{
+	const json_t *snapshots = json_object_get(table, "snapshots"), *found = NULL;
+	json_t *history = metadata_list_history(table), *ancestors = metadata_index_snapshots(history);
+	json_t *all = metadata_index_snapshots(snapshots);
+
+	for (size_t i = 0; i < json_array_size(snapshots); i++) {
+		const json_t *commit = json_array_get(snapshots, i), *parent = commit;
+
+		if (metadata_get_progress(commit, key).len < 0)
+			continue;
+		/* The count ends a cycle. */
+		for (size_t left = json_array_size(snapshots); parent && left > 0; left--) {
+			int64_t id = metadata_get_number(parent, "parent-snapshot-id", NO_SNAPSHOT);
+
+			if (metadata_index_get(ancestors, id)) {
+				found = commit;
+				break;
+			}
+			parent = metadata_index_get(all, id);
+			if (metadata_get_progress(parent, key).len >= 0)
+				break;
+		}
+	}
+	int64_t rows = metadata_count_rows(json_array_get(history, 0));
+
+	*ret_has_same_rows = found && rows >= 0 && metadata_count_rows(found) == rows;
+	json_decref(all);
+	json_decref(ancestors);
+	json_decref(history);
+	return found;
+}
+
+/* Sets a bound of struct stored, unless the snapshot has lost its progress. */
+static int read_bound(struct channel *ch, const json_t *snapshot, const char *key, const struct progress *last,
+		      struct progress *bound)
+{
+	struct progress found = { 0 };
+	int err = read_from_snapshot(ch, snapshot, metadata_get_progress(snapshot, key), last, &found);
+
+	if (err == OK && last->number > found.number)
+		note_rollback(last, &found);
+	if (err == OK)
+		progress_copy(bound, &found);
+	progress_release(&found);
+	return err == E_RANGE || err == E_NOENT ? OK : err;
+}
+
+/* To another engine's snapshot, before which the table has none of the channel. */
+static int find_after_rollback(struct channel *ch, const json_t *table, const char *key, const struct progress *last,
+			       struct stored *ret)
+{
+	bool has_same_rows;
+	const json_t *commit = find_abandoned_commit(table, key, &has_same_rows);
+	int err = commit ? read_from_list(ch, commit, true, &ret->progress) : E_RANGE;
+
+	if (err == OK)
+		note_rollback(last, &ret->progress);
+	if (err != E_RANGE)
+		return err;
+	memcpy(ret->lost_series, last->series, sizeof ret->lost_series);
+	if (ret->rows == 0)
+		return OK;
+	progress_copy(&ret->most, last);
+	err = commit ? read_bound(ch, commit, key, last, &ret->most) : OK;
+	/* That commit has added no row, as a channel's first one does not. */
+	if (err == OK && has_same_rows)
+		err = read_bound(ch, commit, key, last, &ret->least);
+	return err;
+}
+
+/*
+ * CREATE OR REPLACE begins a new history and keeps the properties. Its rows are usually a copy of the old ones, but
+ * lack those that the channel has committed while the statement ran.
+ */
+static int find_after_replacement(struct channel *ch, const json_t *table, const char *key, const struct progress *last,
+				  struct stored *ret)
+{
+	const json_t *snapshot = metadata_find_snapshot(table, last->snapshot_id);
+
+	memcpy(ret->lost_series, last->series, sizeof ret->lost_series);
+	if (ret->rows == 0)
+		return OK;
+	ret->was_replaced = true;
+	ret->rows_before = snapshot ? metadata_count_rows(snapshot) : -1;
+	progress_copy(&ret->most, last);
+	for (int left = COMMITS_DURING_COPY_MAX; snapshot && ret->rows > 0 && left > 0; left--) {
+		if (metadata_get_progress(snapshot, key).len >= 0 && metadata_count_rows(snapshot) == ret->rows)
+			return read_bound(ch, snapshot, key, last, &ret->least);
+		int64_t parent_id = metadata_get_number(snapshot, "parent-snapshot-id", NO_SNAPSHOT);
+
+		snapshot = metadata_find_snapshot(table, parent_id);
+	}
+	return OK;
+}
+
 static int find_in_history(struct channel *ch, const json_t *table, const char *key, const struct progress *last,
 			   struct stored *ret)
 {
 	const json_t *ancestor = metadata_find_ancestor_with(table, key);
 	struct str summary = metadata_get_progress(ancestor, key);
 
-	if (mutant(IGNORES_ROLLBACK) && last->number > 0) {
+	if (summary.len < 0 && last->number == 0)
+		return OK;
+	if ((summary.len < 0 && descends_from(table, ancestor, last)) || (mutant(IGNORES_ROLLBACK) && last->number > 0)) {
 		progress_copy(&ret->progress, last);
 		return OK;
 	}
-	if (summary.len < 0) {
-		if (last->number > 0 && descends_from(table, ancestor, last))
-			progress_copy(&ret->progress, last);
-		else
-			note_lost_progress(table, ancestor, last, ret);
-		return OK;
-	}
+	if (summary.len < 0 && metadata_get_number(ancestor, "sequence-number", 0) > last->snapshot_sequence)
+		return find_after_replacement(ch, table, key, last, ret);
+	if (summary.len < 0)
+		return find_after_rollback(ch, table, key, last, ret);
 	int err = read_from_snapshot(ch, ancestor, summary, last, &ret->progress);
 
 	if (err == OK && last->number > ret->progress.number)
@@ -164,6 +250,62 @@ static int find_in_history(struct channel *ch, const json_t *table, const char *
 	memcpy(ret->lost_series, ret->progress.series, sizeof ret->lost_series);
 	progress_release(&ret->progress);
 	return OK;
+}
+
+/* ---- other writers ---- */
+
+void table_add_row_count(const struct channel *ch, const json_t *summary, json_t *properties)
+{
+	const char *rows = json_member_str(summary, "total-records").p;
+	char key[PROGRESS_KEY_BYTES];
+
+	(void)snprintf(key, sizeof key, ROWS_PREFIX "%s", ch->destination->progress_name);
+	if (rows)
+		json_object_set_new(properties, key, json_sprintf("%s:%s", ch->next.delivery, rows));
+}
+
+/* After the commit of that progress; -1: not known. */
+static int64_t read_row_count(const json_t *table, const char *name, const struct progress *progress)
+{
+	char key[PROGRESS_KEY_BYTES];
+	int64_t rows;
+
+	(void)snprintf(key, sizeof key, ROWS_PREFIX "%s", name);
+	struct str rest = json_member_str(json_object_get(table, "properties"), key);
+
+	if (!str_skip_prefix(&rest, progress->delivery) || !str_skip_prefix(&rest, ":"))
+		return -1;
+	return conf_parse_int(rest, &rows) ? rows : -1;
+}
+
+static void find_other_writers(const json_t *table, const char *name, const char *key, struct stored *ret)
+{
+	struct other_writers *others = &ret->others;
+	const json_t *snapshot = metadata_find_snapshot(table, metadata_get_current_id(table));
+
+	if (metadata_get_progress(snapshot, key).len >= 0)
+		return;
+	json_t *history = metadata_list_history(table);
+
+	for (size_t i = 0; i < json_array_size(history); i++) {
+		snapshot = json_array_get(history, i);
+		if (metadata_get_progress(snapshot, key).len >= 0)
+			break;
+		if (!others->sink_group[0])
+			sink_note_commit(snapshot, ret->progress.other_sinks, others);
+		others->may_have_added |= !str_is(metadata_get_progress(snapshot, "operation"), "replace");
+	}
+	json_decref(history);
+	if (metadata_get_progress(snapshot, key).len >= 0 || ret->progress.number == 0)
+		return;
+	/* Nothing has expired but the channel's own snapshots. */
+	if (metadata_get_number(snapshot, "parent-snapshot-id", NO_SNAPSHOT) == ret->progress.snapshot_id)
+		return;
+	int64_t rows_before = read_row_count(table, name, &ret->progress);
+
+	others->may_have_added = true;
+	if (ret->channels_n == 1 && !ret->progress.other_sinks && rows_before >= 0)
+		others->has_unknown_rows = metadata_count_rows(snapshot) > rows_before;
 }
 
 /* A mirror may put a prefix and a dot before a topic's name. */
@@ -195,14 +337,28 @@ static bool has_progress_for_name(const json_t *table, const char *topic)
 	return is_found;
 }
 
+/* Who has written the rows of expired snapshots cannot be told. */
+static bool has_expired_snapshots(const json_t *table)
+{
+	json_t *history = metadata_list_history(table);
+	const json_t *oldest = json_array_get(history, json_array_size(history) - 1);
+
+	json_decref(history);
+	if (metadata_get_number(oldest, "parent-snapshot-id", NO_SNAPSHOT) != NO_SNAPSHOT)
+		return true;
+	return metadata_get_number(oldest, "sequence-number", 0) > 1;
+}
+
 /* Rows of a channel that has left no progress, as in a copy of its table, or rows of Iceberg's sink connector. */
 static bool may_have_records(const json_t *table, const char *topic, const struct stored *stored)
 {
 	if (stored->rows == 0 || stored->lost_series[0])
 		return false;
-	if (metadata_has_sink_commits(table) || has_progress_for_name(table, topic))
+	if (stored->others.sink_group[0] || has_progress_for_name(table, topic))
 		return true;
-	return stored->channels_n == 0 && metadata_has_rows_with_column(table, ROWS_OFFSET_COLUMN);
+	if (stored->channels_n > 0)
+		return false;
+	return has_expired_snapshots(table) || metadata_has_rows_with_column(table, ROWS_OFFSET_COLUMN);
 }
 
 int table_find_progress(struct channel *ch, const json_t *metadata, struct stored *ret)
@@ -225,8 +381,9 @@ int table_find_progress(struct channel *ch, const json_t *metadata, struct store
 	int err = find_in_history(ch, metadata, key, &last, ret);
 
 	progress_release(&last);
+	find_other_writers(metadata, name, key, ret);
 	if (err == OK && ret->progress.number == 0 && may_have_records(metadata, ch->settings->topic, ret))
-		(void)snprintf(ret->doubt_token, sizeof ret->doubt_token, "%s",
+		(void)snprintf(ret->doubt_token, sizeof ret->doubt_token, "%.50s",
 			       json_member_str(metadata, "table-uuid").p);
 	if (err != OK)
 		stored_release(ret);

@@ -70,6 +70,8 @@ json_t *names_strip_columns(const json_t *columns);
 
 /* One attempt. *ret starts zeroed. Returns a bucket's error, or E_BAD for a damaged progress, with ch->why. */
 int table_find_progress(struct channel *ch, const json_t *metadata, struct stored *ret);
+/* Adds the property that has the table's number of rows after the commit of ch->next. */
+void table_add_row_count(const struct channel *ch, const json_t *summary, json_t *properties);
 /* The `note_replacement` of channel_in.h. */
 void table_note_replacement(struct channel *ch, const struct progress *last);
 /* The `inherit` of channel_in.h. */
@@ -137,6 +139,8 @@ void table_forget_freed(struct table *table);
 /* ---- sink.c ---- */
 
 /* The `check_takeover` of channel_in.h. */
-int table_check_sink(struct channel *ch);
+int table_check_sink(struct channel *ch, const char *group);
+/* Notes the snapshot if a sink has made it whose group is no key of `ignored`, which may be NULL. */
+void sink_note_commit(const json_t *snapshot, const json_t *ignored, struct other_writers *others);
 
 #endif

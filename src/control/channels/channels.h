@@ -8,7 +8,8 @@
  *   request        the other members of CreateChannel, with secrets (request.h)
  *   usesDefaults   true: it writes with the operator's endpoints and credentials (defaults.h)
  *   foundSubject   with moldau.columns AUTO, once the registry has said whether it has the topic's subject
- *   resume         { token, from } of the last resumption
+ *   resume         { token, from, offsets, allowDuplicates, allowGaps } of the last resumption
+ *   restore        the setting resume.restore, if the channel has needed it
  *   suspensionTime when an operator suspended it; it has no process until it is resumed
  *   redelivery     the token of the last request to deliver its dead letters again
  */

@@ -57,6 +57,9 @@ Test(channel_settings, a_wrong_one_is_named)
 		{ ICEBERG "s3.location=s3://b\n", "s3.location" },
 		{ ICEBERG "value.schema.file=f.avsc\n", "value.schema.file" },
 		{ ICEBERG "resume.from=-5\n", "resume.from" },
+		{ ICEBERG "resume.offsets=0:5,1\n", "resume.offsets" },
+		{ ICEBERG "resume.offsets=0:-5\n", "resume.offsets" },
+		{ ICEBERG "resume.offsets=0:5\nresume.from=latest\n", "resume.offsets" },
 	};
 	struct channel_settings s;
 
@@ -228,4 +231,27 @@ Test(progress, is_found_only_where_the_table_descends_from_it)
 	cr_assert_eq(find_number(1, make_snapshot(1, 0, NULL), make_snapshot(5, 4, FORMAT_1(5))), 0);
 	cr_assert_eq(find_number(6, make_snapshot(5, 4, FORMAT_1(5)), make_snapshot(6, 0, NULL)), 0);
 	cr_assert_eq(find_number(1, make_snapshot(1, 2, NULL), make_snapshot(2, 1, NULL)), 0);
+}
+
+Test(restore_mark, keeps_the_note_and_the_lowest_end_of_all_restores)
+{
+	char rooms[2][RESTORE_MARK_METADATA_BYTES];
+	struct rng rng;
+
+	rng_init(&rng, 1);
+	for (int i = 0; i < 200; i++) {
+		const char *note = i % 2 ? "id/0123456789abcdef/7" : "";
+		struct str metadata = str_of(note);
+		int64_t lowest = INT64_MAX, end = -1;
+
+		cr_assert_eq(restore_mark_take(&metadata).end, -1);
+		for (uint32_t n = 1 + rng_below(&rng, 4); n > 0; n--) {
+			end = (int64_t)(rng_next(&rng) >> (6 + rng_below(&rng, 58)));
+			lowest = end < lowest ? end : lowest;
+			metadata = restore_mark_add(metadata, end, rooms[n % 2]);
+		}
+		struct restore_mark mark = restore_mark_take(&metadata);
+
+		cr_assert(mark.shared == lowest && mark.end == end && str_is(metadata, note));
+	}
 }

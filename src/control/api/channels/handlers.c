@@ -1,6 +1,7 @@
 /* handlers.c - the calls for channels; see channel_routes.h. channels/driver.c carries them out. */
 #include <string.h>
 
+#include "channel/settings.h"
 #include "control/api/channels/channel_routes.h"
 #include "control/api/routes.h"
 #include "control/backups/backups.h"
@@ -393,6 +394,32 @@ static void end_suspension(struct call *call, struct managed_channel *channel)
 	begin_update(call, channel);
 }
 
+/* The channel's process decides. This only spares it a restart, and gives the caller the refusal at once. */
+static bool is_undecided(const json_t *status, const json_t *input)
+{
+	if (record_int(status, "resume_plan.unknown") == 0)
+		return false;
+	if (json_is_true(record_get(input, "allowDuplicates")) || json_is_true(record_get(input, "allowGaps")))
+		return false;
+	if (record_get(input, "fromMs") || record_get(input, "offsets"))
+		return false;
+	return strcmp(record_text(input, "from"), "LATEST") != 0;
+}
+
+static void store_answer(struct call *call, struct managed_channel *channel, const char *token)
+{
+	json_t *answer = json_object(), *from_ms = record_get(call->input, "fromMs");
+
+	json_object_update(answer, call->input);
+	if (from_ms)
+		json_object_set_new(answer, "from", json_sprintf("%lld", (long long)json_integer_value(from_ms)));
+	json_object_del(answer, "fromMs");
+	json_object_set_new(answer, "token", json_string(token));
+	channel_put_resume(channel->record, answer);
+	call->audited_detail = json_pack("{s:O}", "resume", call->input);
+	begin_update(call, channel);
+}
+
 void handle_resume_channel(struct call *call)
 {
 	struct managed_channel *channel = resolve_channel(call);
@@ -401,8 +428,11 @@ void handle_resume_channel(struct call *call)
 		return;
 	const char *token = record_text(channel->status, "resume_token");
 	json_t *from = record_get(call->input, "from"), *from_ms = record_get(call->input, "fromMs");
+	const char *offsets = record_text(call->input, "offsets");
 
-	if (from && from_ms) {
+	if (offsets[0] && (from || from_ms || !channel_parse_offsets(str_of(offsets), NULL, 0))) {
+		call_fail(call, API_BAD_REQUEST, "offsets", "Give offsets such as 0:120,1:97, and no other position.");
+	} else if (from && from_ms) {
 		call_fail(call, API_BAD_REQUEST, "fromMs", "Give either from or fromMs.");
 	} else if (!channels_is_in_state(channel, "SUSPENDED")) {
 		call_fail(call, API_BAD_REQUEST, "channelArn",
@@ -415,13 +445,13 @@ void handle_resume_channel(struct call *call)
 	} else if (!token[0]) {
 		call_fail(call, API_BAD_REQUEST, "channelArn", "The channel cannot be resumed before the cause in its "
 							       "stateInfo is removed.");
+	} else if (is_undecided(channel->status, call->input)) {
+		call_fail(call, API_BAD_REQUEST, "from",
+			  "The channel cannot tell whether its destination has the records of %lld offsets. Allow "
+			  "duplicates, allow gaps, or give the position at which the new records begin.",
+			  (long long)record_int(channel->status, "resume_plan.unknown"));
 	} else {
-		long long ms = json_integer_value(from_ms);
-		json_t *where = from_ms ? json_sprintf("%lld", ms) : json_incref(from);
-
-		channel_put_resume(channel->record, json_pack("{s:s, s:o*}", "token", token, "from", where));
-		call->audited_detail = json_pack("{s:O}", "resume", call->input);
-		begin_update(call, channel);
+		store_answer(call, channel, token);
 	}
 }
 

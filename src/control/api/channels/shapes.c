@@ -131,5 +131,8 @@ const struct shape update_channel_shape[] = {
 const struct shape resume_channel_shape[] = {
 	CHOICE("from", "EARLIEST|LATEST"),
 	{ "fromMs", SHAPE_INTEGER, .max = INT64_C(253402300799999) },
+	{ "offsets", SHAPE_TEXT, .min = 1, .max = 131072 },
+	FLAG("allowDuplicates"),
+	FLAG("allowGaps"),
 	{ 0 },
 };

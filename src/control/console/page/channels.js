@@ -2,7 +2,7 @@
 
 import { msk, mskList, url } from './api.js';
 import { duration, number } from './format.js';
-import { confirmDeletion, field, openDialog, select } from './forms.js';
+import { checkbox, confirmDeletion, field, openDialog, select } from './forms.js';
 import { query } from './state.js';
 import { button, card, empty, loaded, stateBadge, table } from './ui.js';
 
@@ -14,7 +14,7 @@ async function loadChannels(cluster) {
 }
 
 const STARTS = [
-  ['', 'As the channel suggests'],
+  ['', 'The first record that the destination lacks'],
   ['EARLIEST', 'The oldest record'],
   ['LATEST', 'The next new record'],
 ];
@@ -31,18 +31,34 @@ function openSuspendDialog({ channelName, path }) {
   });
 }
 
+const planView = ({ basis, present, unknown, added, undone }) =>
+  m(
+    'p[data-plan]',
+    `${basis} Offsets in all: ${number(present)} delivered, ${number(unknown)} not known, `,
+    `${number(added)} to add, ${number(undone)} undone.`,
+  );
+
+const choicesView = (values) => [
+  checkbox(values, 'allowDuplicates', 'Allow duplicates', 'Delivers the records that are not known, and skips none.'),
+  checkbox(values, 'allowGaps', 'Allow gaps', 'Skips those records, and doubles none.'),
+];
+
 function openResumeDialog({ channelName, path, moldau }) {
-  const values = { from: '' };
+  const values = { from: '', allowDuplicates: false, allowGaps: false };
+  const plan = moldau.status?.resume_plan;
   const keepsPosition = moldau.problem?.code === 'SUSPENDED_BY_OPERATOR';
   openDialog({
     title: 'Resume channel',
     action: 'Resume channel',
     body: () => [
       moldau.problem && problemView(moldau.problem),
+      plan && planView(plan),
       !keepsPosition && field('Go on from', select(values, 'from', STARTS)),
+      plan?.unknown > 0 && choicesView(values),
     ],
     submit: async () => {
-      await msk('PUT', `${path}/resume`, { from: values.from || undefined });
+      const given = Object.entries(values).filter(([, value]) => value);
+      await msk('PUT', `${path}/resume`, Object.fromEntries(given));
       return `The channel ${channelName} is being resumed.`;
     },
   });
@@ -73,6 +89,13 @@ function figureColumn(title, name, format) {
 const problemView = ({ code, message, hint }) =>
   m('.breakable', { 'data-problem': code }, message, hint && m('.subtitle', hint));
 
+const undoneRowsView = ({ destination, status }) =>
+  m(
+    'details',
+    m('summary', 'Rows that a restore has undone'),
+    m('code.breakable', `DELETE FROM ${destination} WHERE ${status.undone_rows}`),
+  );
+
 /** @type {Column<any>[]} */
 const COLUMNS = [
   {
@@ -81,6 +104,7 @@ const COLUMNS = [
       m('bdi.breakable', channelName),
       m('.subtitle.breakable', `${moldau.topic} → ${moldau.destination}`),
       moldau.problem && problemView(moldau.problem),
+      moldau.status?.undone_rows && undoneRowsView(moldau),
     ],
     wide: true,
   },

@@ -1,0 +1,234 @@
+/*
+ * takeover.c - where a channel goes on after another writer, such as Iceberg's sink for Kafka Connect. See plan.h.
+ *
+ * The two may take turns, so the stored progress is the table's only if nobody has added the topic's records since.
+ */
+#include <stdio.h>
+
+#include "base/mutant.h"
+#include "base/strings.h"
+#include "channel/resume/plan.h"
+
+struct other_group {
+	const char *name;
+	int64_t *offsets;		/* by partition */
+	bool has_offsets, has_members;
+	bool is_ahead;			/* of ch->base, in some partition */
+};
+
+/* Returns the source's error. The offsets are to be freed in any case. */
+static int read_group(struct channel *ch, const char *name, struct other_group *ret)
+{
+	struct source *source = ch->ports.other_groups;
+	size_t n = (size_t)ch->topic.partitions;
+
+	*ret = (struct other_group){ .name = name, .offsets = mem_alloc(n * sizeof *ret->offsets) };
+	int err = source->calls->read_group(source, name, ret->offsets, n, &ret->has_members, ch->why);
+
+	for (size_t i = 0; err == OK && i < n; i++) {
+		ret->has_offsets |= ret->offsets[i] != SOURCE_NO_OFFSET;
+		ret->is_ahead |= ret->offsets[i] > progress_get_position(&ch->base, i).next;
+	}
+	return err;
+}
+
+/* OK: the destination has all that the group's offsets cover, and will get no more from it. */
+static int check_group(struct channel *ch, const struct other_group *group)
+{
+	/* After a typing error the channel would otherwise deliver the whole topic again. */
+	if (!group->has_offsets)
+		return status_refuse(ch, CONCERN_START, CHANNEL_START_DELAYED,
+				     "the group %.250s has no offsets for the topic %s", group->name,
+				     ch->settings->topic);
+	/* Its members would deliver the same records as the channel. */
+	if (group->has_members)
+		return status_refuse(ch, CONCERN_START, CHANNEL_START_DELAYED,
+				     "the group %.250s still has members. Stop its consumers, or its connector",
+				     group->name);
+	return ch->destination->calls->check_takeover ? ch->destination->calls->check_takeover(ch, group->name) : OK;
+}
+
+/* A restore takes the other writer's group back too, and leaves that one's rows in the table. */
+static bool has_same_topic(const struct channel *ch)
+{
+	return uuid_eq(&ch->base.topic_id, &ch->topic.id);
+}
+
+/* A plan in which the destination has what the channel has delivered. */
+static int begin_plan(struct channel *ch, struct plan *ret)
+{
+	int err = plan_begin(ch, ret);
+
+	for (size_t i = 0; err == OK && has_same_topic(ch) && i < ret->n; i++) {
+		struct plan_range *range = &ret->ranges[i];
+
+		range->low = progress_get_position(&ch->base, i);
+		if (range->high.next <= range->low.next)
+			range->high = range->low;
+	}
+	return err;
+}
+
+/* A partition in which the group has got no further keeps its position. */
+static void move_to_group(const struct other_group *group, struct plan *plan)
+{
+	for (size_t i = 0; i < plan->n; i++) {
+		struct plan_range *range = &plan->ranges[i];
+
+		if (group->offsets[i] > range->low.next)
+			range->low = position_at(group->offsets[i], range->epoch);
+		range->chosen = range->high = range->low;
+	}
+}
+
+int takeover_choose_start(struct channel *ch, struct plan *plan)
+{
+	struct other_group group;
+	int err = read_group(ch, ch->settings->start_group, &group);
+
+	if (err == OK)
+		err = check_group(ch, &group);
+	else
+		err = status_fail_port(ch, CONCERN_START, CHANNEL_CLUSTER_UNAVAILABLE, err);
+	for (size_t i = 0; err == OK && i < plan->n; i++)
+		if (group.offsets[i] != SOURCE_NO_OFFSET)
+			plan->ranges[i].chosen = position_at(group.offsets[i], plan->ranges[i].epoch);
+	mem_free(group.offsets);
+	return err;
+}
+
+/* ---- a channel with a start group, and with a progress ---- */
+
+static int take_over_again(struct channel *ch, const struct other_group *group)
+{
+	struct plan plan = { 0 };
+	int err = check_group(ch, group);
+
+	if (err == OK)
+		err = begin_plan(ch, &plan);
+	if (err == OK) {
+		move_to_group(group, &plan);
+		plan_apply(ch, &plan);
+		err = delivery_commit(ch);
+	}
+	plan_release(&plan);
+	return err == OK ? E_CONFLICT : err;
+}
+
+/* An application's group may go on reading after the channel's start. Its offsets then say nothing of the table. */
+static int may_have_delivered(struct channel *ch, bool *ret)
+{
+	struct group_view own;
+
+	*ret = ch->others.may_have_added && !ch->has_opened;
+	if (!*ret || str_has_prefix(str_of(ch->settings->start_group), STR(CONNECT_GROUP_PREFIX)))
+		return OK;
+	int err = group_read(ch, &own);
+
+	*ret = ch->settings->is_iceberg && own.is_readable && !own.has_own_id;
+	group_release(&own);
+	return err;
+}
+
+static int follow_start_group(struct channel *ch)
+{
+	bool has_committed = strcmp(ch->others.sink_group, ch->settings->start_group) == 0, must_look = true;
+	struct other_group group = { 0 };
+	int err = has_committed ? OK : may_have_delivered(ch, &must_look);
+
+	if (err == OK && must_look)
+		err = read_group(ch, ch->settings->start_group, &group);
+	/* The right to see that group may have been withdrawn after the channel's start. */
+	if (err == E_PERM && !has_committed)
+		err = OK;
+	else if (err != OK)
+		err = status_fail_port(ch, CONCERN_START, CHANNEL_CLUSTER_UNAVAILABLE, err);
+	else if (group.is_ahead || (has_committed && group.has_offsets))
+		err = take_over_again(ch, &group);
+	mem_free(group.offsets);
+	return err;
+}
+
+/* ---- a writer that the settings do not name ---- */
+
+static void note_other_sink(struct channel *ch)
+{
+	json_t *sinks = json_object();
+
+	json_object_update(sinks, ch->next.other_sinks);
+	json_object_set_new(sinks, ch->others.sink_group, json_true());
+	json_decref(ch->next.other_sinks);
+	ch->next.other_sinks = sinks;
+}
+
+static int suspend(struct channel *ch)
+{
+	if (!ch->others.sink_group[0])
+		return status_refuse(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_HAS_ROWS,
+				     "the table has got rows since the channel's last commit, by snapshots that have "
+				     "expired. Records of %s may be among them",
+				     ch->settings->topic);
+	return status_refuse(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_HAS_ROWS,
+			     "Kafka Connect has written to the table since the channel's last commit, with the group %s",
+			     ch->others.sink_group);
+}
+
+static int ask_operator(struct channel *ch, const struct other_group *group)
+{
+	char token[RESUME_TOKEN_BYTES];
+	struct plan plan;
+	int err = begin_plan(ch, &plan);
+
+	plan.basis = "The other writer's offsets are not known, or the table may lack records below them.";
+	bool is_decided = err == OK && group->has_offsets && has_same_topic(ch) && check_group(ch, group) == OK;
+
+	if (is_decided) {
+		status_clear(ch, CONCERN_START);
+		move_to_group(group, &plan);
+		plan.basis = "The offsets of the connector's group say which records are new.";
+	}
+	(void)snprintf(token, sizeof token, "%s-%lld", ch->base.delivery, (long long)ch->others.sink_sequence);
+	if (err == OK)
+		err = plan_ask(ch, &plan, token);
+	if (err == OK) {
+		/* A sink for another topic would otherwise suspend the channel at each start. */
+		if (group->name && !group->has_offsets && ch->settings->allows_duplicates)
+			note_other_sink(ch);
+		plan_apply(ch, &plan);
+		err = delivery_commit(ch);
+	}
+	plan_release(&plan);
+	return err == E_BAD ? suspend(ch) : err;
+}
+
+static int judge_sink(struct channel *ch, const struct other_group *group, int read_result)
+{
+	/* A sink that commits while the channel runs has not taken a turn with it. */
+	if (read_result == E_PERM)
+		return ch->has_opened ? OK : ask_operator(ch, group);
+	if (read_result != OK)
+		return status_fail(ch, CONCERN_START, CHANNEL_CLUSTER_UNAVAILABLE);
+	/* The offsets of a stopped connector may have been deleted. One that runs without any reads other topics. */
+	if (group->has_offsets || (!group->has_members && !ch->has_opened))
+		return ask_operator(ch, group);
+	note_other_sink(ch);
+	return delivery_commit(ch);
+}
+
+int takeover_check(struct channel *ch)
+{
+	struct other_group group = { 0 };
+
+	if (mutant(IGNORES_CONNECTOR))
+		return OK;
+	int err = ch->settings->start == START_AT_GROUP && has_same_topic(ch) ? follow_start_group(ch) : OK;
+
+	if (err != OK)
+		return err;
+	if (ch->others.sink_group[0])
+		err = judge_sink(ch, &group, read_group(ch, ch->others.sink_group, &group));
+	else if (ch->others.has_unknown_rows && !ch->has_opened)
+		err = ask_operator(ch, &group);
+	mem_free(group.offsets);
+	return err;
+}
