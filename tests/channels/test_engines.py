@@ -14,6 +14,11 @@ from engines import Warehouse
 from topic_traffic import Transactions, check_once, numbered, produce
 
 from cluster import wait_for
+from tiered.conftest import tiered  # noqa: F401
+from tiered.test_backup import FAST, wait_backed_up
+from tiered.test_restore_points import now
+
+# ruff: noqa: F811
 
 SEED = int(os.environ.get("SEED", "1"))
 DOCS = Path(__file__).resolve().parents[2] / "docs"
@@ -136,7 +141,7 @@ def test_the_manuals_steps_make_a_table_with_holes_safe(warehouse, cluster, name
     warehouse.call_catalog(table, {"requirements": [], "updates": [
         {"action": "remove-snapshots", "snapshot-ids": [snapshot["snapshot-id"]]} for snapshot in snapshots[5:-1]]})
     assert "5 snapshots" in channel.restart({}).wait_code("snapshots_detached")["message"]
-    protect, expire, unprotect = read_statements("channel-upkeep.md", "A table from 0.6.0", table)
+    protect, expire, unprotect = read_statements("upgrading.md", "A table from 0.6.0", table)
     warehouse.spark(protect)
     list_upkeep(warehouse, table, 0)["Trino's expire_snapshots"]()
     warehouse.spark(expire), warehouse.spark(unprotect)
@@ -175,15 +180,48 @@ def test_a_table_of_format_3_keeps_receiving_rows_that_keep_their_ids(warehouse,
     assert [problem["code"] for problem in channel.status()["problems"]] == ["dead_letters"]
 
 
+def check_view(warehouse, name, numbers, cases):
+    """`cases` names for an engine the row of the manual's table that has its expression for the key."""
+    for engine, sql in ("Spark", warehouse.spark), ("Trino", warehouse.trino):
+        (view,) = read_statements("channel-columns.md", "The latest row of each key", f"db.{name}")
+        if engine in cases:
+            key = re.search(rf"\| {cases[engine]}.*`(.*)`", (DOCS / "channel-columns.md").read_text())[1]
+            view = re.sub("PARTITION BY .*", f"PARTITION BY {key}", view)
+        sql(view)
+        assert read_numbers(sql, f"db.{name}_latest") == numbers
+        sql(f"DROP VIEW db.{name}_latest")
+
+
 def test_the_manuals_view_has_the_latest_row_of_each_key(warehouse, cluster, name, start):
     changes = [("a", 1), ("b", 2), ("c", 3), ("a", 4), ("b", None), ("c", None), ("c", 5), (None, 6)]
     produce(cluster.bootstrap, name, [{"key": key, "value": n and json.dumps({"n": n})} for key, n in changes])
     start().wait_rows(len(changes))
-    (view,) = read_statements("channel-columns.md", "The latest row of each key", f"db.{name}")
-    for sql in warehouse.spark, warehouse.trino:
-        sql(view)
-        assert read_numbers(sql, f"db.{name}_latest") == [4, 5]
-        sql(f"DROP VIEW db.{name}_latest")
+    check_view(warehouse, name, [4, 5], {"Spark": "Only the channel", "Trino": "Only the channel"})
+
+
+def test_the_manuals_view_is_right_after_a_takeover_and_a_take_back(warehouse, tiered, channels, name, tmp_path):
+    def change(*changes):
+        produce(cluster.bootstrap, name, [{"key": str(key), "value": n and json.dumps({"ID": key, "n": n})}
+                                          for key, n in changes])
+
+    table, cluster = f"db.{name}", tiered(settings=FAST)
+    warehouse.trino("CREATE SCHEMA IF NOT EXISTS db")
+    warehouse.trino(f"CREATE TABLE {table} (ID bigint NOT NULL, n bigint)")
+    warehouse.trino(f"INSERT INTO {table} VALUES (1, 10), (2, 20), (3, 30), (4, 40)")
+    (tmp_path / "s.json").write_text(json.dumps({"properties": {"ID": {"type": "integer"}, "n": {"type": "integer"}}}))
+    cluster.create_topic(name, partitions=1)
+    channel = channels(cluster.bootstrap, name, warehouse.settings(table) | {
+        "value.converter": "schema", "value.schema.file": tmp_path / "s.json"})
+    change((1, 11), (2, None))
+    channel.wait_rows(2, 120)
+    wait_backed_up(cluster)
+    point = now()
+    change((3, None), (5, 50), (1, 12), (4, 41))
+    channel.wait_rows(6, 120)
+    cluster.moldau("topics", "restore", name, "--at", point, "--yes")
+    change((4, 42))
+    warehouse.trino(f"DELETE FROM {table} WHERE {channel.resume(None).wait_rows(7, 120)['undone_rows']}")
+    check_view(warehouse, name, [11, 30, 42], {"Trino": "The same in Trino"})
 
 
 def test_a_channel_takes_a_table_over_from_icebergs_sink(warehouse, cluster, name, start):

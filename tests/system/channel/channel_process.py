@@ -75,6 +75,9 @@ class Channel:
         status = self.wait_status(f"the problem {code}", lambda s: any(p["code"] == code for p in s["problems"]), 90)
         return next(problem for problem in status["problems"] if problem["code"] == code)
 
+    def wait_plan(self):
+        return self.wait_status("the plan to resume it", lambda status: "resume_plan" in status)["resume_plan"]
+
     def restart(self, settings):
         """With these settings more."""
         self.stop()

@@ -1,9 +1,12 @@
-"""A channel whose topic comes back from a backup (docs/channels.md, "Resuming a suspended channel")."""
+"""A channel whose topic comes back from a backup (docs/channel-failures.md, "Resuming a suspended channel")."""
 
+import pytest
 from channel_process import channels  # noqa: F401
+from confluent_kafka import Producer
 from lake_mock import LakeMock
 from topic_traffic import numbered, produce, read_lines
 
+import logins
 from cluster import wait_for
 from tiered.conftest import tiered  # noqa: F401
 from tiered.test_backup import FAST, wait_backed_up
@@ -54,3 +57,70 @@ def test_a_restored_topic_gives_each_record_once(tiered, channels):
         deliver(30, 35, 1)
         letters = b"".join(lake.objects("s3://lake/p/_dead_letters/orders/").values())
         assert b'"partition":0,"old_offset":15,"offset":10,' in letters and letters.count(b"\n") == 1
+
+
+def start_table(cluster, lake, channels):
+    return channels(cluster.bootstrap, "orders", lake.storage_settings() | lake.catalog_settings("db.t"))
+
+
+def make_point(cluster):
+    wait_backed_up(cluster)
+    return now()
+
+
+def count_offsets(plan):
+    return [plan[name] for name in ("present", "unknown", "added", "undone")]
+
+
+@pytest.mark.parametrize("answer", [None, "earliest", "time"])
+def test_the_points_ends_decide_whatever_the_answer_and_the_timestamps_are(tiered, channels, answer):
+    cluster = tiered(settings=FAST)
+    cluster.create_topic("orders", partitions=1)
+    with LakeMock() as lake:
+        produce(cluster.bootstrap, "orders", numbered(0, 10))
+        point = make_point(cluster)
+        produce(cluster.bootstrap, "orders", numbered(10, 15))
+        channel = start_table(cluster, lake, channels)
+        channel.wait_rows(15)
+        restored = make_point(cluster)
+        cluster.moldau("topics", "restore", "orders", "--at", point, "--yes")
+        produce(cluster.bootstrap, "orders", numbered(15, 22), timestamp=int(point))
+        assert count_offsets(channel.restart({}).wait_plan()) == [10, 0, 7, 5]
+        status = channel.resume(restored if answer == "time" else answer).wait_rows(22)
+        assert (lake.count_rows("db.t"), lake.count_values("db.t")["kafka_generation"]) == (22, 7)
+        assert status["undone_rows"] == ("coalesce(kafka_generation, 0) BETWEEN 0 AND 0 "
+                                         "AND (kafka_partition = 0 AND kafka_offset >= 10)")
+
+
+def test_a_second_restore_goes_further_back_and_a_third_leaves_the_choice_to_the_operator(tiered, channels):
+    def take_back(point):
+        wait_backed_up(cluster)
+        cluster.moldau("topics", "restore", "orders", "--at", point, "--yes")
+        return count_offsets(channel.wait_plan())
+
+    cluster = tiered(settings=FAST)
+    cluster.create_topic("orders", partitions=1)
+    producer = Producer({**logins.librdkafka(cluster.bootstrap), "transactional.id": "open"})
+    producer.init_transactions(60)
+    with LakeMock() as lake:
+        channel = start_table(cluster, lake, channels)
+        produce(cluster.bootstrap, "orders", numbered(0, 5))
+        channel.wait_rows(5)
+        first = make_point(cluster)
+        producer.begin_transaction()
+        producer.produce("orders", b"open at the second point")
+        assert producer.flush(60) == 0
+        produce(cluster.bootstrap, "orders", numbered(5, 9))
+        second = make_point(cluster)
+        producer.commit_transaction(60)
+        produce(cluster.bootstrap, "orders", numbered(9, 10))
+        channel.wait_rows(11)
+        third = make_point(cluster)
+        assert take_back(second) == [10, 0, 1, 2]
+        assert "kafka_offset >= 5 AND kafka_offset <= 5 OR" in channel.resume(None).wait_state("ACTIVE")["undone_rows"]
+        assert take_back(first)[:3] == [5, 0, 0]
+        channel.resume(None).wait_state("ACTIVE")
+        assert take_back(third)[:3] == [5, 7, 0]
+        assert channel.resume(None).wait_state("SUSPENDED")["rows"] == 11
+        status = channel.restart({"resume.allow.gaps": "true"}).wait_state("ACTIVE")
+        assert lake.count_rows("db.t") == 11 and ">= 5" not in status["undone_rows"]

@@ -33,6 +33,15 @@ def test_channels_show_their_figures_and_their_problem():
         browser.submit("Resume channel", **{"from": "The oldest record"})
         browser.see("Active", "tbody tr")
         assert channel.settings()["resume.from"].lower() == "earliest"
+        script_status("archive", state="SUSPENDED", resume_token="t2", undone_rows="kafka_offset >= 3",
+                      resume_plan={"basis": "No facts.", "present": 1, "unknown": 2, "added": 3, "undone": 0})
+        browser.see("Suspended", "tbody tr")
+        browser.see("Rows that a restore has undone", "tbody tr")
+        browser.click("Resume")
+        browser.see("1 delivered, 2 not known, 3 to add", "[data-plan]")
+        browser.submit("Resume channel", allowGaps=True)
+        browser.see("Active", "tbody tr")
+        assert channel.settings()["resume.allow.gaps"] == "true" and "resume.from" not in channel.settings()
         browser.click("Delete")
         browser.submit("Delete", confirmation="archive")
         browser.see("No channels")

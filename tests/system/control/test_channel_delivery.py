@@ -4,6 +4,7 @@ import json
 import os
 import signal
 import sys
+import time
 import urllib.request
 from pathlib import Path
 
@@ -15,6 +16,7 @@ from control.test_control_security import IAM, SCRAM
 from control_plane import ControlPlane, is_running
 from isolated import isolated
 from schema_registry import Registry
+from tiered.test_managed_backup import launch, wait_backed_up
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "channel"))
 from lake_mock import KEY_ID, REGION, SECRET, WAREHOUSE, LakeMock  # noqa: E402
@@ -199,3 +201,37 @@ def test_a_channel_outlives_new_certificates_and_a_change_of_security():
         moldau(plane, "acls", "add", "--cluster", "shop", "--deny-principal", "User:*", "--operation", "All",
                "--topic", "orders")
         check_delivery()
+
+
+@isolated
+def test_resume_shows_its_plan_after_a_restore_and_names_the_choices_for_unknown_rows():
+    def channels(*arguments):
+        return channels_command(plane, *arguments, "--cluster", "shop")
+
+    with LakeMock() as lake, ControlPlane(*operators_defaults(lake)) as plane:
+        cluster = launch(plane, "create", "shop", "--zones", "a", "--backup", "1s")
+        cluster.create_topic("orders", 1)
+        produce(plane, range(3), "--cluster", "shop")
+        wait_backed_up(cluster)
+        point = str(time.time_ns() // 10**6)
+        produce(plane, range(3, 5), "--cluster", "shop")
+        create = "create", "lake", "--topic", "orders", "--table", "sales.orders", "--freshness", "1"
+        assert channels(*create).returncode == 0
+        wait_for("rows", lambda: count_rows(lake, "sales.orders") == 5)
+        cluster.moldau("topics", "restore", "orders", "--at", point, "--yes")
+        produce(plane, [5], "--cluster", "shop")
+        wait_for("the plan", lambda: "3 delivered, 0 not known, 1 to add, 2 undone"
+                 in channels("resume", "lake", "--dry-run").stdout, 90)
+        resumed = channels("resume", "lake")
+        assert resumed.returncode == 0 and "DELETE FROM sales.orders\n" in resumed.stdout, resumed
+        wait_for("the new row", lambda: count_rows(lake, "sales.orders") == 6)
+
+        assert channels("delete", "lake").returncode == 0
+        lake.commit_same_files("sales.orders", {}, has_parent=False)
+        lake.commit("sales.orders", {"action": "remove-properties", "removals": ["moldau.channel.lake"]})
+        assert channels(*create).returncode == 1
+        for answer in [], ["--from", "earliest"], ["--from", "2h"], ["--offsets", "3"]:
+            refused = channels("resume", "lake", *answer)
+            assert refused.returncode == 1 and "--allow-duplicates" in refused.stderr, refused
+        assert channels("resume", "lake", "--allow-duplicates").returncode == 0
+        wait_for("the duplicates", lambda: count_rows(lake, "sales.orders") == 10)
