@@ -1,7 +1,9 @@
 /* requests.c - a restore's requests to the cluster, which it repeats after errors that pass. See steps.h. */
 #include "backup/steps.h"
+#include "base/strings.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
+#include "wire/restore_mark.h"
 
 #define OFFSET_COMMIT_VERSION 8
 #define OFFSET_FETCH_VERSION 5
@@ -149,11 +151,22 @@ static bool commit_share_group(struct backup_source *s, const struct backup_offs
 	return ok;
 }
 
+/* A channel has delivered beyond its offset of the point, and has to know where the new records begin. */
+static struct str choose_metadata(const struct backup_offset *o, struct arena *arena)
+{
+	if (!str_has_prefix(str_of(o->group), STR(RESTORE_MARK_GROUP_PREFIX)))
+		return o->metadata;
+	return restore_mark_add(o->metadata, o->source->partitions[o->partition].end,
+				arena_alloc(arena, RESTORE_MARK_METADATA_BYTES));
+}
+
 static bool commit_consumer_group(struct backup_source *s, const struct backup_offset *v, size_t n, struct str name)
 {
 	struct offset_commit_request_offset_commit_request_partition *partitions = mem_alloc(n * sizeof *partitions);
 	struct offset_commit_request request;
+	struct arena arena;
 
+	arena_init(&arena, 4096, SIZE_MAX / 2);
 	wire_init(&wire_offset_commit_request, &request);
 	request.group_id = str_of(v->group);
 	request.topics = mem_alloc(n * sizeof *request.topics);
@@ -167,12 +180,13 @@ static bool commit_consumer_group(struct backup_source *s, const struct backup_o
 			.committed_offset = v[i].offset,
 			.committed_leader_epoch = -1,
 			.commit_timestamp = -1,
-			.committed_metadata = v[i].metadata,
+			.committed_metadata = choose_metadata(&v[i], &arena),
 		};
 		request.topics[request.topics_n - 1].partitions_n++;
 	}
 	bool ok = commit(s, v->group, call_offset_commit, &request);
 
+	arena_release(&arena);
 	mem_free(partitions);
 	mem_free(request.topics);
 	return ok;
