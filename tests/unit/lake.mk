@@ -18,4 +18,4 @@ TESTS += tests/fuzz/fuzz_lake
 check_PROGRAMS += tests/system/channel/laketool
 tests_system_channel_laketool_SOURCES = tests/system/channel/laketool.c
 tests_system_channel_laketool_LDADD = $(LAKE_TEST_LIBS)
-EXTRA_DIST += tests/system/channel/released_table.json.gz
+EXTRA_DIST += tests/system/channel/released_table.json.gz tests/system/channel/released_table_0_7_0.json.gz
