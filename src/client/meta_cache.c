@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "meta/backups.h"
+#include "meta/restore_operations.h"
 #include "meta/tiers.h"
 
 #define ADDRESSES_MAX 16		/* the limit of q_open() */
@@ -112,7 +113,7 @@ static void open_session(struct meta_cache *cache)
 		.on_snapshot_end = on_snapshot_end,
 	};
 	const struct str prefixes[] = { STR("/brokers"), STR("/topics"), STR("/config"), STR(META_TIER_OWNER_PATH),
-					STR(META_BACKUP_PATH) };
+					STR(META_BACKUP_PATH), STR(META_OPERATIONS_PATH) };
 	const struct q_options options = {
 		.addresses = (const char *const *)cache->addresses,
 		.n_addresses = cache->n_addresses,
@@ -124,7 +125,7 @@ static void open_session(struct meta_cache *cache)
 	int err = q_open(cache->net, cache->loop, cache->clock, &options, &events, cache, &cache->client);
 
 	must(err == OK);		/* meta_cache_open() has checked the options */
-	q_subscribe(cache->client, prefixes, cache->brokers_only ? 1 : 5, 0);
+	q_subscribe(cache->client, prefixes, cache->brokers_only ? 1 : sizeof prefixes / sizeof *prefixes, 0);
 }
 
 static void on_reopen(struct loop_timer *timer)
