@@ -1,4 +1,4 @@
-/* group.h - the channel's consumer group, which has its offsets, the note "ID/SERIES[/GENERATION]", and restores' marks. */
+/* group.h - the channel's consumer group: its offsets, the note "ID/SERIES[/GENERATION]", and restores' marks. */
 #ifndef CHANNEL_GROUP_H
 #define CHANNEL_GROUP_H
 

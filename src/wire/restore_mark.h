@@ -20,7 +20,7 @@ struct restore_mark {			/* both are -1 if there is none */
 
 /* Removes the mark from the metadata. */
 struct restore_mark restore_mark_take(struct str *metadata);
-/* The metadata after a restore up to `end`. The result is in `room`, or is the same if it is too long for a channel's. */
+/* The metadata after a restore up to `end`. The result is in `room`, unless the metadata is too long. */
 struct str restore_mark_add(struct str metadata, int64_t end, char room[RESTORE_MARK_METADATA_BYTES]);
 
 /* A point without the group leaves no marks. The operation's report has the ends too; NULL: this one lacks them. */

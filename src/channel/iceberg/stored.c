@@ -231,7 +231,9 @@ static int find_in_history(struct channel *ch, const json_t *table, const char *
 
 	if (summary.len < 0 && last->number == 0)
 		return OK;
-	if ((summary.len < 0 && descends_from(table, ancestor, last)) || (mutant(IGNORES_ROLLBACK) && last->number > 0)) {
+	bool follows_last = summary.len < 0 && descends_from(table, ancestor, last);
+
+	if (follows_last || (mutant(IGNORES_ROLLBACK) && last->number > 0)) {
 		progress_copy(&ret->progress, last);
 		return OK;
 	}

@@ -1,5 +1,5 @@
 /*
- * divergence.c - finds the offset at which each partition has parted from the log that the channel has read. See plan.h.
+ * divergence.c - finds where each partition has parted from the log that the channel has read. See plan.h.
  *
  * A restore's ends come from its marks in the channel's group, or else from the cluster's record of the operation.
  * After an unclean election or a mirror's promotion, the leaders' epochs tell. Timestamps tell nothing.
@@ -91,7 +91,8 @@ static void part_from_earlier_log(const struct facts *facts, size_t partition, s
  * A restore gives all records a new epoch, as if the log had parted at its start, or at the end of its tiered part. It
  * also takes the group back to an offset between there and the channel's, which an election does not.
  */
-static bool may_trust_epoch_end(const struct facts *facts, size_t partition, const struct plan_range *range, int64_t end)
+static bool may_trust_epoch_end(const struct facts *facts, size_t partition, const struct plan_range *range,
+				int64_t end)
 {
 	struct position position = progress_get_position(&facts->ch->base, partition);
 	int64_t committed = facts->group->offsets[partition].offset;
@@ -111,7 +112,9 @@ static int part_by_epochs(const struct facts *facts, size_t partition, struct pl
 	/* The offsets are still those of the channel's log, and it has delivered nothing beyond its own. */
 	if ((!facts->has_new_id || facts->has_same_record) && position.last < range->end)
 		range->high = position_at(position.last + 1, range->epoch);
-	if (!facts->has_current_note || facts->group->marks != 0 || position.epoch < 0 || range->epoch <= position.epoch)
+	if (!facts->has_current_note || facts->group->marks != 0)
+		return OK;
+	if (position.epoch < 0 || range->epoch <= position.epoch)
 		return OK;
 	int err = source->calls->find_epoch_end(source, (int32_t)partition, position.epoch, &end, ch->why);
 

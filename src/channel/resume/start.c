@@ -102,7 +102,7 @@ static void find_bounds(const struct channel *ch, const struct stored *stored, s
 	if (least->number == most->number)
 		plan->basis = "The table's snapshots say which records it has.";
 	else if (plan->assumes_high)
-		plan->basis = "Rows that the new table lacks count as deleted by its owner, and are not delivered again.";
+		plan->basis = "Rows that the new table lacks count as deleted, and are not delivered again.";
 	else if (stored->was_replaced)
 		plan->basis = "The new table has as many rows as the old one had before the channel's last commits.";
 }

@@ -169,7 +169,7 @@ static int suspend(struct channel *ch)
 				     "expired. Records of %s may be among them",
 				     ch->settings->topic);
 	return status_refuse(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_HAS_ROWS,
-			     "Kafka Connect has written to the table since the channel's last commit, with the group %s",
+			     "Kafka Connect has written to the table since the channel's last commit, as the group %s",
 			     ch->others.sink_group);
 }
 

@@ -221,7 +221,8 @@ Test(evolution, a_value_is_converted_only_exactly)
 		CASE("binary", "string", "\2a", "{'a':'0x61'}"),
 		CASE("string", "bytes", "\2a", "{'a':'a'}"),
 		CASE("string", "bytes", "\2\xff", INEXACT),
-		CASE("uuid", "string", "\x48" "00000000-0000-0000-0000-000000000001",
+		CASE("uuid", "string", "\x48"
+				       "00000000-0000-0000-0000-000000000001",
 		     "{'a':'0x00000000000000000000000000000001'}"),
 		CASE("uuid", "string", "\2a", INEXACT),
 		CASE("variant", "string", "\0", MISFIT "a: the schema has string, but the column is variant"),
