@@ -261,6 +261,7 @@ void channel_run(const struct channel_settings *settings, const struct channel_p
 	ch->destination = settings->is_iceberg ? iceberg_destination_new() : s3_destination_new(settings);
 	reading_init(&ch->reading);
 	rows_init(&ch->rows, settings->key_template);
+	ch->other_sinks = json_object();
 	files_init(&ch->files);
 	status_report(ch);
 	for (unsigned failures = 0; !channel_is_stopping(ch); failures++) {
@@ -278,6 +279,7 @@ void channel_run(const struct channel_settings *settings, const struct channel_p
 	ch->destination->calls->end_delivery(ch);
 	ch->destination->calls->free(ch->destination);
 	status_drop_plan(ch);
+	json_decref(ch->other_sinks);
 	files_release(&ch->files);
 	rows_release(&ch->rows);
 	reading_release(&ch->reading);

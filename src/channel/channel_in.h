@@ -36,6 +36,7 @@ struct stored {
 
 	/* Without a progress: */
 	char lost_series[PROGRESS_ID_BYTES];	/* a trace shows that this one was here; or "" */
+	bool has_channel_rows;		/* it has rows with offsets, and no other channel accounts for them */
 	bool was_replaced;		/* otherwise a table with that trace was rolled back */
 	/* The table has all records of the first, and none beyond the second. Number 0: that is not known. */
 	struct progress least, most;
@@ -100,6 +101,8 @@ struct channel {
 	int64_t last_number;		/* this and the next two: as in struct stored */
 	size_t channels_n;
 	struct other_writers others;
+	json_t *other_sinks;		/* as in struct progress: those that this process has found */
+	unsigned hidden_sink_commits;	/* while it ran, by a sink whose group it may not read */
 	bool has_opened;		/* this process has got as far as reading, at some time */
 	bool has_checked_history;	/* since its last commit to the group, which had these marks then */
 	uint32_t checked_marks;
@@ -168,6 +171,8 @@ int history_is_same_topic(struct channel *ch, const struct progress *other, bool
 
 /* A new string: the condition in SQL for the rows that restores have undone. NULL: there is none, or it is too long. */
 json_t *undone_format_condition(const struct progress *progress);
+/* From now on, no condition is known to spare all good rows. */
+void undone_give_up(struct progress *progress);
 
 /* ---- resume/takeover.c ---- */
 

@@ -78,7 +78,7 @@ bool rows_add_own_columns(const struct channel *ch, struct table_columns *column
 			columns->last_id += HEADER_IDS;
 	}
 	/* Offsets alone no longer tell the rows apart, nor their order. */
-	bool repeats_offsets = ch->next.undone_rows || ch->next.first_generation > 0;
+	bool repeats_offsets = ch->next.undone_rows || (ch->next.first_generation > 0 && ch->next.generation > 0);
 
 	if (repeats_offsets && ch->settings->is_iceberg && !find_field(columns->fields, ROWS_GENERATION_COLUMN))
 		json_array_append_new(columns->fields,

@@ -44,7 +44,7 @@ static int choose_format(const struct progress *progress)
 {
 	if (progress->generation > 0 || progress->abandoned_to > 0 || progress->other_sinks || progress->former_names)
 		return PROGRESS_FORMAT;
-	if (progress->unstored.time_ms > 0 || progress->bypassed.time_ms > 0)
+	if (progress->first_generation > 0 || progress->unstored.time_ms > 0 || progress->bypassed.time_ms > 0)
 		return PROGRESS_FORMAT;
 	if (progress->topic[0] || progress->redelivered > 0 || progress->redelivery[0])
 		return TABLE_FORMAT;

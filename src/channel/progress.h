@@ -19,6 +19,7 @@
 #define PROGRESS_GAP_BYTES 200
 #define PROGRESS_TOKEN_BYTES 65
 #define PROGRESS_NAME_BYTES 256
+#define GENERATIONS_MIXED (INT64_MAX / 2)	/* as first_generation: rows of other topics may have any generation */
 #define NO_CHECKSUM (-1)
 
 /*

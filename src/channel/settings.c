@@ -218,7 +218,9 @@ bool channel_parse_offsets(struct str text, int64_t *offsets, size_t n)
 			return false;
 		if (rest.len <= 0 || !conf_parse_int(conf_trim(rest), &offset) || offset < 0)
 			return false;
-		if ((uint64_t)partition < n)
+		if (offsets && (uint64_t)partition >= n)
+			return false;
+		if (offsets)
 			offsets[partition] = offset;
 	}
 	return true;

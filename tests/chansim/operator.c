@@ -30,7 +30,7 @@ static bool has_cause(struct str code)
 
 static void draw_answer(struct channel_settings *s, bool is_decided)
 {
-	static const char *const offsets[] = { "0:0,1:0,2:0", "0:40,1:7,2:90,3:25,4:3,5:0", "0:100000" };
+	static const char *const offsets[] = { "0:0", "0:20,1:7", "0:100000" };
 	const int64_t positions[] = { RESUME_BY_FACTS, SOURCE_EARLIEST, START_WALL_MS + world.history_ms,
 				      START_WALL_MS + draw((uint32_t)world.now_ms), RESUME_AT_OFFSETS };
 	/* An answer that allows anything leaves less to check, so most seeds get one only where it is needed. */
@@ -49,10 +49,8 @@ static void note_what_is_allowed(const struct channel_settings *s, const json_t 
 	bool has_position = s->resume_from >= 0 || s->resume_from == RESUME_AT_OFFSETS;
 	bool is_empty = json_integer_value(json_object_get(plan, "present")) == 0;
 	bool begins_anew = world.history == HISTORY_RECREATED || world.was_dropped || (world.was_replaced && is_empty);
-	/* Only its owner knows what the replacement of a table has left out. */
-	bool is_assumed = world.was_replaced && !strstr(world.resume_token, "-decided");
 
-	world.may_double |= s->allows_duplicates || (has_position && (!is_decided || is_assumed));
+	world.may_double |= s->allows_duplicates || (has_position && !is_decided);
 	world.may_skip |= s->allows_gaps || s->resume_from == SOURCE_LATEST;
 	world.may_skip |= has_position && (!is_decided || begins_anew);
 }

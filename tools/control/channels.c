@@ -399,6 +399,8 @@ static int preview_resumption(const struct channels_command *cmd, json_t *channe
 		cli_error("the channel is not suspended", record_text(channel, "status"), NULL);
 		return CLI_FAILED;
 	}
+	if (!plan)
+		fputs("The channel has no plan. It checks its topic and destination when it is resumed.\n", stderr);
 	if (cli_json(cmd->cli) || !plan)
 		show_channel(cmd, channel);
 	return record_int(plan, "unknown") == 0 ? CLI_OK : CLI_FAILED;
@@ -411,10 +413,14 @@ static int resume_as_planned(const struct channels_command *cmd, json_t *request
 
 	if (plan)
 		channels_print_plan(plan, cli_json(cmd->cli) ? stderr : stdout);
+	if (plan && json_object_size(request) > 0)
+		fputs("That is the plan without your options.\n", stderr);
 	if (cli_has(cmd->cli, "dry-run"))
 		status = preview_resumption(cmd, channel, plan);
 	else if ((status = change_channel(cmd, "PUT", "/resume", json_incref(request))) == CLI_OK)
 		status = follow_change(cmd, "UPDATING");
+	if (status != CLI_OK && plan && json_object_size(request) > 0)
+		fputs("A position must exist in the topic, and needs --allow-duplicates to repeat records.\n", stderr);
 	if (status != CLI_OK)
 		channels_print_choices(plan);
 	else if (record_int(plan, "unknown") > 0)

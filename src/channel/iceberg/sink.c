@@ -57,7 +57,7 @@ void sink_note_commit(const json_t *snapshot, const json_t *ignored, struct othe
 
 		if (!dot)
 			dot = strchr(rest.p, '.');
-		if (!dot || json_object_get(ignored, dot + 1))
+		if (!dot || strlen(dot) > sizeof others->sink_group || json_object_get(ignored, dot + 1))
 			continue;
 		(void)snprintf(others->sink_group, sizeof others->sink_group, "%s", dot + 1);
 		others->sink_sequence = metadata_get_number(snapshot, "sequence-number", 0);

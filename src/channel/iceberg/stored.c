@@ -266,7 +266,7 @@ void table_add_row_count(const struct channel *ch, const json_t *summary, json_t
 		json_object_set_new(properties, key, json_sprintf("%s:%s", ch->next.delivery, rows));
 }
 
-/* After the commit of that progress; -1: not known. */
+/* After the commit of that progress. Release 0.7.0 has left no count, so only the channel's own rows are known. */
 static int64_t read_row_count(const json_t *table, const char *name, const struct progress *progress)
 {
 	char key[PROGRESS_KEY_BYTES];
@@ -276,11 +276,12 @@ static int64_t read_row_count(const json_t *table, const char *name, const struc
 	struct str rest = json_member_str(json_object_get(table, "properties"), key);
 
 	if (!str_skip_prefix(&rest, progress->delivery) || !str_skip_prefix(&rest, ":"))
-		return -1;
-	return conf_parse_int(rest, &rows) ? rows : -1;
+		return progress->rows;
+	return conf_parse_int(rest, &rows) ? rows : progress->rows;
 }
 
-static void find_other_writers(const json_t *table, const char *name, const char *key, struct stored *ret)
+static void find_other_writers(const json_t *table, const char *name, const char *key, const json_t *ignored,
+			       struct stored *ret)
 {
 	struct other_writers *others = &ret->others;
 	const json_t *snapshot = metadata_find_snapshot(table, metadata_get_current_id(table));
@@ -294,7 +295,7 @@ static void find_other_writers(const json_t *table, const char *name, const char
 		if (metadata_get_progress(snapshot, key).len >= 0)
 			break;
 		if (!others->sink_group[0])
-			sink_note_commit(snapshot, ret->progress.other_sinks, others);
+			sink_note_commit(snapshot, ignored, others);
 		others->may_have_added |= !str_is(metadata_get_progress(snapshot, "operation"), "replace");
 	}
 	json_decref(history);
@@ -306,7 +307,7 @@ static void find_other_writers(const json_t *table, const char *name, const char
 	int64_t rows_before = read_row_count(table, name, &ret->progress);
 
 	others->may_have_added = true;
-	if (ret->channels_n == 1 && !ret->progress.other_sinks && rows_before >= 0)
+	if (ret->channels_n == 1 && !ret->progress.other_sinks)
 		others->has_unknown_rows = metadata_count_rows(snapshot) > rows_before;
 }
 
@@ -383,7 +384,14 @@ int table_find_progress(struct channel *ch, const json_t *metadata, struct store
 	int err = find_in_history(ch, metadata, key, &last, ret);
 
 	progress_release(&last);
-	find_other_writers(metadata, name, key, ret);
+	json_t *ignored = json_object();
+
+	json_object_update(ignored, ch->other_sinks);
+	json_object_update(ignored, ret->progress.other_sinks);
+	find_other_writers(metadata, name, key, ignored, ret);
+	json_decref(ignored);
+	if (ret->progress.number == 0 && ret->rows != 0 && (ret->channels_n == 0 || ret->lost_series[0]))
+		ret->has_channel_rows = metadata_has_rows_with_column(metadata, ROWS_OFFSET_COLUMN);
 	if (err == OK && ret->progress.number == 0 && may_have_records(metadata, ch->settings->topic, ret))
 		(void)snprintf(ret->doubt_token, sizeof ret->doubt_token, "%.50s",
 			       json_member_str(metadata, "table-uuid").p);

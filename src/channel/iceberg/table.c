@@ -270,6 +270,27 @@ static int ensure_own_columns(struct channel *ch)
 	}
 }
 
+/* The rows that had a generation have none in a new column of that name, and would pass for the oldest. */
+static bool has_dropped_generations(const json_t *metadata)
+{
+	const json_t *schemas = json_object_get(metadata, "schemas"), *id = NULL;
+
+	for (size_t i = 0; i < json_array_size(schemas); i++) {
+		const json_t *fields = json_object_get(json_array_get(schemas, i), "fields");
+
+		for (size_t k = 0; k < json_array_size(fields); k++) {
+			const json_t *field = json_array_get(fields, k);
+
+			if (!str_is(json_member_str(field, "name"), ROWS_GENERATION_COLUMN))
+				continue;
+			if (id && !json_equal(id, json_object_get(field, "id")))
+				return true;
+			id = json_object_get(field, "id");
+		}
+	}
+	return false;
+}
+
 static int bind_table(struct channel *ch)
 {
 	struct table *table = table_of(ch);
@@ -280,6 +301,10 @@ static int bind_table(struct channel *ch)
 
 	if (err != OK)
 		return err;
+	if (ch->next.generation > 0 && has_dropped_generations(table->metadata)) {
+		undone_give_up(&ch->base);
+		undone_give_up(&ch->next);
+	}
 	/* The finished files have the partition values of the old spec, and all files share one manifest. */
 	if (table->files_n > 0 && !json_equal(table->spec, metadata_get_spec(table->metadata)))
 		return E_CONFLICT;

@@ -162,6 +162,11 @@ static void place_note(struct facts *facts)
 
 	if (strcmp(facts->group->series, base->series) != 0)
 		return;
+	/* Release 0.7.0 went on after a restore without a new generation, so the note may be from before that one. */
+	bool was_restored = progress_get_position(base, 0).epoch >= RESTORED_EPOCH_LEAST;
+
+	if (base->generation == 0 && was_restored && facts->has_new_id && facts->group->marks != 0)
+		return;
 	facts->has_current_note = facts->group->generation == base->generation;
 	for (size_t i = 0; i < json_array_size(base->earlier_logs); i++) {
 		const json_t *log = json_array_get(base->earlier_logs, i);
@@ -298,6 +303,6 @@ void divergence_begin_generation(struct channel *ch, const struct plan *plan)
 	json_decref(ch->next.earlier_logs);
 	ch->next.earlier_logs = logs;
 	ch->next.generation = ch->next.number;
-	if (plan->is_new_start)
+	if (plan->is_new_start && base->first_generation != GENERATIONS_MIXED)
 		ch->next.first_generation = ch->next.number;
 }

@@ -39,7 +39,12 @@ static void make_token(const struct channel *ch, char ret[RESUME_TOKEN_BYTES])
 	char topic_id[UUID_TEXT + 1];
 
 	uuid_text(&ch->topic.id, topic_id);
-	(void)snprintf(ret, RESUME_TOKEN_BYTES, "%s-%s", ch->base.delivery, topic_id);
+	/* A rollback brings a progress back, and must not bring its answer back. */
+	if (ch->last_number > ch->base.number)
+		(void)snprintf(ret, RESUME_TOKEN_BYTES, "%s-%s-%lld", ch->base.delivery, topic_id,
+			       (long long)ch->last_number);
+	else
+		(void)snprintf(ret, RESUME_TOKEN_BYTES, "%s-%s", ch->base.delivery, topic_id);
 }
 
 bool history_is_resumed(const struct channel *ch)

@@ -76,13 +76,13 @@ static int64_t count_unknown(const struct plan_range *range)
 static bool choose_by_facts(const struct channel_settings *settings, const struct plan *plan, struct plan_range *range)
 {
 	range->chosen = range->high;
-	if (count_unknown(range) == 0)
+	if (count_unknown(range) == 0 || plan->assumes_high)
 		return true;
 	if (settings->allows_duplicates || mutant(GUESSES_EARLIEST)) {
 		range->chosen = range->low;
 		return true;
 	}
-	return settings->allows_gaps || plan->assumes_high;
+	return settings->allows_gaps;
 }
 
 /* A position counts only between the bounds. Outside them it is known to double or to skip records. */
@@ -116,10 +116,16 @@ static int find_given_offsets(struct channel *ch, const struct plan *plan, int64
 		else
 			ret[i] = SOURCE_NO_OFFSET;
 	}
-	if (settings->resume_from == RESUME_AT_OFFSETS)
-		(void)channel_parse_offsets(str_of(settings->resume_offsets), ret, plan->n);
 	mem_free(found);
-	return err;
+	if (err != OK || settings->resume_from != RESUME_AT_OFFSETS)
+		return err;
+	/* A partition or an offset that the topic lacks is a typing error, which would skip all records. */
+	if (!channel_parse_offsets(str_of(settings->resume_offsets), ret, plan->n))
+		return E_BAD;
+	for (size_t i = 0; i < plan->n; i++)
+		if (ret[i] > plan->ranges[i].end)
+			return E_BAD;
+	return OK;
 }
 
 /* A time before all records is only another way to say "from the start". */
@@ -155,6 +161,10 @@ static int choose_positions(struct channel *ch, struct plan *plan)
 	mem_free(given);
 	if (err != OK || settings->allows_duplicates || mutant(GUESSES_EARLIEST))
 		return err;
+	/* The operator may want rows back that the plan counts as delivered, and has to say that those may double. */
+	for (size_t i = 0; plan->assumes_high && i < plan->n; i++)
+		if (plan->ranges[i].chosen.next < plan->ranges[i].high.next)
+			return E_BAD;
 	return repeats_all_unknown(plan) ? E_BAD : OK;
 }
 

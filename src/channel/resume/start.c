@@ -16,6 +16,8 @@ static void continue_from(struct channel *ch, const struct progress *earlier, co
 	channel_draw_id(ch, ch->next.delivery);
 	if (!ch->next.unpublished)
 		ch->next.unpublished = json_array();
+	if (!uuid_eq(&earlier->topic_id, &ch->topic.id))
+		undone_give_up(&ch->next);
 	/* A record that is read again may become a row, so its earlier letter must not become another. */
 	for (size_t i = 0; i < plan->n; i++)
 		if (plan->ranges[i].chosen.next < progress_get_position(earlier, i).next)
@@ -29,6 +31,8 @@ static void forget_progress(struct channel *ch, const struct stored *stored)
 	ch->channels_n = stored->channels_n;
 	ch->others = stored->others;
 	delivery_begin(ch);
+	if (stored->has_channel_rows)
+		undone_give_up(&ch->next);
 }
 
 static int prepare_destination(struct channel *ch, const struct stored *stored)
@@ -93,6 +97,17 @@ static void find_bounds(const struct channel *ch, const struct stored *stored, s
 	/* A connector may have got further than the channel. */
 	if (!knows_most || stored->others.sink_group[0])
 		return;
+	if (stored->was_replaced && stored->rows_before >= 0 && stored->rows > stored->rows_before) {
+		for (size_t i = 0; i < plan->n; i++) {
+			struct plan_range *range = &plan->ranges[i];
+
+			range->low = progress_get_position(most, i);
+			if (range->high.next <= range->low.next)
+				range->high = range->low;
+		}
+		plan->basis = "The new table has more rows than the old one had at the channel's last commit.";
+		return;
+	}
 	for (size_t i = 0; i < plan->n; i++) {
 		plan->ranges[i].high = progress_get_position(most, i);
 		if (knows_least && least->generation == most->generation)

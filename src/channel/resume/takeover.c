@@ -9,6 +9,8 @@
 #include "base/strings.h"
 #include "channel/resume/plan.h"
 
+#define COMMITS_BESIDE_LEAST 3
+
 struct other_group {
 	const char *name;
 	int64_t *offsets;		/* by partition */
@@ -151,14 +153,20 @@ static int follow_start_group(struct channel *ch)
 
 /* ---- a writer that the settings do not name ---- */
 
-static void note_other_sink(struct channel *ch)
+/* The table is loaded again, since an earlier commit may be another sink's. */
+static int ignore_sink(struct channel *ch)
 {
-	json_t *sinks = json_object();
+	json_object_set_new(ch->other_sinks, ch->others.sink_group, json_true());
+	return E_CONFLICT;
+}
 
-	json_object_update(sinks, ch->next.other_sinks);
-	json_object_set_new(sinks, ch->others.sink_group, json_true());
+static void remember_ignored_sinks(struct channel *ch)
+{
+	json_object_update(ch->other_sinks, ch->next.other_sinks);
+	if (json_object_size(ch->other_sinks) == 0)
+		return;
 	json_decref(ch->next.other_sinks);
-	ch->next.other_sinks = sinks;
+	ch->next.other_sinks = json_copy(ch->other_sinks);
 }
 
 static int suspend(struct channel *ch)
@@ -187,13 +195,14 @@ static int ask_operator(struct channel *ch, const struct other_group *group)
 		move_to_group(group, &plan);
 		plan.basis = "The offsets of the connector's group say which records are new.";
 	}
-	(void)snprintf(token, sizeof token, "%s-%lld", ch->base.delivery, (long long)ch->others.sink_sequence);
+	/* With the last number, so that a rollback does not bring an answer back. */
+	(void)snprintf(token, sizeof token, "%s-%lld-%lld", ch->base.delivery, (long long)ch->last_number,
+		       (long long)ch->others.sink_sequence);
 	if (err == OK)
 		err = plan_ask(ch, &plan, token);
 	if (err == OK) {
-		/* A sink for another topic would otherwise suspend the channel at each start. */
-		if (group->name && !group->has_offsets && ch->settings->allows_duplicates)
-			note_other_sink(ch);
+		if (!has_same_topic(ch))
+			undone_give_up(&ch->next);
 		plan_apply(ch, &plan);
 		err = delivery_commit(ch);
 	}
@@ -203,16 +212,17 @@ static int ask_operator(struct channel *ch, const struct other_group *group)
 
 static int judge_sink(struct channel *ch, const struct other_group *group, int read_result)
 {
-	/* A sink that commits while the channel runs has not taken a turn with it. */
+	if (read_result == E_PERM && !ch->has_opened)
+		return ask_operator(ch, group);
+	/* A sink that keeps committing while the channel runs takes no turns with it. */
 	if (read_result == E_PERM)
-		return ch->has_opened ? OK : ask_operator(ch, group);
+		return ++ch->hidden_sink_commits < COMMITS_BESIDE_LEAST ? OK : ignore_sink(ch);
 	if (read_result != OK)
 		return status_fail(ch, CONCERN_START, CHANNEL_CLUSTER_UNAVAILABLE);
 	/* The offsets of a stopped connector may have been deleted. One that runs without any reads other topics. */
 	if (group->has_offsets || (!group->has_members && !ch->has_opened))
 		return ask_operator(ch, group);
-	note_other_sink(ch);
-	return delivery_commit(ch);
+	return ignore_sink(ch);
 }
 
 int takeover_check(struct channel *ch)
@@ -221,6 +231,7 @@ int takeover_check(struct channel *ch)
 
 	if (mutant(IGNORES_CONNECTOR))
 		return OK;
+	remember_ignored_sinks(ch);
 	int err = ch->settings->start == START_AT_GROUP && has_same_topic(ch) ? follow_start_group(ch) : OK;
 
 	if (err != OK)

@@ -116,10 +116,32 @@ static bool keeps_earlier_conditions(const struct plan *plan)
 	return true;
 }
 
+void undone_give_up(struct progress *progress)
+{
+	json_decref(progress->undone_rows);
+	progress->undone_rows = NULL;
+	progress->first_generation = GENERATIONS_MIXED;
+}
+
+/* Release 0.7.0 went on in a new topic without a new generation. It has then delivered more than there are offsets. */
+static bool has_mixed_rows(const struct progress *base)
+{
+	int64_t left = base->rows;
+
+	for (size_t i = 0; i < base->positions_n && left > 0; i++)
+		left -= base->positions[i].next;
+	return base->first_generation == GENERATIONS_MIXED || (base->generation == 0 && left > 0);
+}
+
 int undone_note_rows(struct channel *ch, const struct plan *plan)
 {
 	if (!ch->settings->is_iceberg || plan->is_new_start)
 		return OK;
+	/* The table may have the only copy of an earlier topic, with the same offsets. */
+	if (has_mixed_rows(&ch->base)) {
+		undone_give_up(&ch->next);
+		return OK;
+	}
 	json_t *offsets = json_array(), *restores = json_array();
 	int err = find_aborted(ch, plan, offsets);
 

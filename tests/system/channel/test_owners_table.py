@@ -199,9 +199,27 @@ def test_rows_of_expired_snapshots_are_doubled_only_if_that_is_allowed(cluster, 
         channel.settings["name"] = "new"
     assert channel.start().wait_plan()["unknown"] == 7 + is_new
     channel.resume("earliest").wait_code("destination_has_rows")
+    channel.restart({"resume.from": None, "resume.offsets": "0:60"}).wait_code("destination_has_rows")
     assert lake.count_rows("db.t") == 1
-    channel.restart({"resume.from": None, **answer}).wait_rows(rows - is_new)
+    channel.restart({"resume.offsets": None, **answer}).wait_rows(rows - is_new)
     assert lake.count_rows("db.t") == rows
+
+
+def test_a_rollback_does_not_bring_an_answer_back(cluster, lake, start):
+    channel = start("answered", [VALUE])
+    turn = let_connector_deliver(cluster, lake, channel)
+    channel.start().resume("latest").wait_state("ACTIVE")
+    deliver(cluster, channel, 2)
+    channel.stop()
+    lake.set_current("db.t", turn)
+    assert channel.start().wait_plan()["added"] == 3
+
+
+def test_a_copy_with_more_rows_than_the_channel_knows_leaves_the_choice_to_the_operator(cluster, lake, start):
+    channel = start("grown", [VALUE])
+    let_connector_deliver(cluster, lake, channel)
+    lake.commit_same_files("db.t", {}, has_parent=False)
+    assert channel.start().wait_plan().items() >= {"present": 1, "unknown": 7}.items()
 
 
 # ---- dead letters ----

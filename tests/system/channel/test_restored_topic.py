@@ -90,6 +90,11 @@ def test_the_points_ends_decide_whatever_the_answer_and_the_timestamps_are(tiere
         assert (lake.count_rows("db.t"), lake.count_values("db.t")["kafka_generation"]) == (22, 7)
         assert status["undone_rows"] == ("coalesce(kafka_generation, 0) BETWEEN 0 AND 0 "
                                          "AND (kafka_partition = 0 AND kafka_offset >= 10)")
+        schema = lake.schema("db.t")
+        assert schema["fields"].pop()["name"] == "kafka_generation"
+        lake.commit("db.t", {"action": "add-schema", "schema": schema},
+                    {"action": "set-current-schema", "schema-id": -1})
+        assert "undone_rows" not in channel.restart({}).wait_state("ACTIVE")
 
 
 def test_a_second_restore_goes_further_back_and_a_third_leaves_the_choice_to_the_operator(tiered, channels):
