@@ -115,7 +115,7 @@ static struct str get_property(const json_t *table, const char *name)
 
 static void format_location(struct str location, const char *suffix, char ret[CHANNEL_LOCATION_BYTES])
 {
-	if (location.p[location.len - 1] == '/')
+	if (location.len > 0 && location.p[location.len - 1] == '/')
 		location.len--;
 	(void)snprintf(ret, CHANNEL_LOCATION_BYTES, "%.*s%s", (int)location.len, location.p, suffix);
 }
