@@ -59,7 +59,7 @@ struct block_endpoint {
 };
 
 struct block_dead_letters {		/* see dead_letters.h; all 0 for a group that names no topic */
-	struct block_text topic, prefix, topic_author, copy_author;
+	struct block_text topic, topic_author, copy_author;
 	uint8_t copies, topic_enabled, auto_create;
 	uint8_t pad[5];
 };
@@ -87,7 +87,7 @@ struct block_head {
 	uint64_t gen;
 	int64_t zxid;
 	int32_t self, controller;
-	struct block_text cluster_id, mirrors;
+	struct block_text cluster_id, mirrors, dead_letters_prefix;
 	struct image_limits limits;
 	uint32_t topics_n, parts_n, numbers_n, brokers_n, endpoints_n, groups_n;
 	uint64_t topics, by_id, parts, numbers, brokers, endpoints, groups;

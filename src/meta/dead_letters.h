@@ -27,6 +27,8 @@ struct image_dead_letters {		/* views into the image */
 	bool auto_create;
 };
 
+/* Groups may name only topics that begin with this. It may be empty. */
+struct str image_dead_letters_prefix(const struct image *im);
 /* False: the group names no dead-letter topic. */
 bool image_dead_letters(const struct image *im, struct str group, struct image_dead_letters *ret);
 /* Whether any group names this topic of the image. It takes constant time. */

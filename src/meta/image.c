@@ -36,8 +36,7 @@ static bool text_ok(const struct block_head *h, struct block_text t)
 
 static bool dead_letters_ok(const struct block_head *h, const struct block_dead_letters *letters)
 {
-	return text_ok(h, letters->topic) && text_ok(h, letters->prefix) && text_ok(h, letters->topic_author) &&
-	       text_ok(h, letters->copy_author);
+	return text_ok(h, letters->topic) && text_ok(h, letters->topic_author) && text_ok(h, letters->copy_author);
 }
 
 static bool contents_ok(const struct image *im)
@@ -75,6 +74,8 @@ static bool contents_ok(const struct image *im)
 	for (uint32_t i = 0; i < h->groups_n; i++)
 		if (!text_ok(h, im->groups[i].streams_rack_tags))
 			return false;
+	if (!text_ok(h, h->dead_letters_prefix))
+		return false;
 	return text_ok(h, h->cluster_id) && text_ok(h, h->mirrors) && h->mirrors.len >= 0;
 }
 
@@ -482,6 +483,11 @@ struct image_group image_group(const struct image *im, struct str group)
 	return g ? g->conf : (struct image_group){ 0 };
 }
 
+struct str image_dead_letters_prefix(const struct image *im)
+{
+	return text(im, im->h->dead_letters_prefix);
+}
+
 bool image_dead_letters(const struct image *im, struct str group, struct image_dead_letters *ret)
 {
 	const struct block_group *g = find_group(im, group);
@@ -490,7 +496,7 @@ bool image_dead_letters(const struct image *im, struct str group, struct image_d
 		return false;
 	*ret = (struct image_dead_letters){
 		.topic = text(im, g->dead_letters.topic),
-		.prefix = text(im, g->dead_letters.prefix),
+		.prefix = image_dead_letters_prefix(im),
 		.topic_author = bytes_of_str(text(im, g->dead_letters.topic_author)),
 		.copy_author = bytes_of_str(text(im, g->dead_letters.copy_author)),
 		.copies = g->dead_letters.copies,

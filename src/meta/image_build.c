@@ -584,11 +584,18 @@ static struct block_dead_letters put_dead_letters(const struct meta *m, const st
 	letters.topic_enabled = meta_topic(m, topic) && is_true(meta_conf_get(m, "topics", topic, DEAD_LETTERS_ENABLE));
 	letters.topic_author = put_author(b, meta_conf_get(m, "groups", key, DEAD_LETTERS_TOPIC_AUTHOR));
 	letters.copy_author = put_author(b, meta_conf_get(m, "groups", key, DEAD_LETTERS_COPY_AUTHOR));
-	must(meta_broker_chain(m, c, self, conf_def(STR(DEAD_LETTERS_PREFIX)), v) > 0);
-	letters.prefix = put(b, conf_trim(str_of(v[0].value)));
 	must(meta_broker_chain(m, c, self, conf_def(STR(DEAD_LETTERS_AUTO_CREATE)), v) > 0);
 	letters.auto_create = is_true(v[0].value);
 	return letters;
+}
+
+static struct block_text put_dead_letters_prefix(const struct meta *m, const struct conf *c, int32_t self,
+						 struct buf *b)
+{
+	struct meta_value v[META_CHAIN_MAX];
+
+	must(meta_broker_chain(m, c, self, conf_def(STR(DEAD_LETTERS_PREFIX)), v) > 0);
+	return put(b, conf_trim(str_of(v[0].value)));
 }
 
 static void fill_groups(const struct meta *m, const struct conf *c, struct buf *b, const struct block_head *h)
@@ -675,6 +682,7 @@ static int build_block(struct meta *m, const struct conf *c, int32_t self, struc
 	fill_brokers(m, b, &h);
 	fill_groups(m, c, b, &h);
 	h.cluster_id = put(b, cluster_id);
+	h.dead_letters_prefix = put_dead_letters_prefix(m, c, self, b);
 	h.mirrors.at = (uint32_t)b->len;
 	meta_put_mirrors(b, m);
 	h.mirrors.len = (int32_t)(b->len - h.mirrors.at);

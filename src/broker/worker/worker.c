@@ -248,7 +248,6 @@ static void conf_load(struct worker *w)
 		.offsets_partitions = (int32_t)conf_int(c, "offsets.topic.num.partitions"),
 		.idle_us = idle_ms > 0 ? (uint64_t)idle_ms * 1000 : 0,
 		.auto_create = conf_bool(c, "auto.create.topics.enable"),
-		.dead_letters_prefix = conf_str(w->env->conf, "errors.deadletterqueue.topic.name.prefix"),
 		.follower_reads = !selector || !str_is(str_of(selector), LEADER_SELECTOR),
 		.follower_silence_ms = (uint32_t)(session_ms > 2 * wait_ms ? session_ms : 2 * wait_ms),
 		.release = kafka_release_parse(str_of(conf_str(c, "kafka.version"))),

@@ -46,7 +46,6 @@ struct worker_conf {			/* broker settings, read at the start */
 	int32_t offsets_partitions;	/* offsets.topic.num.partitions */
 	uint64_t idle_us;		/* connections.max.idle.ms; 0: for ever */
 	bool auto_create;		/* auto.create.topics.enable */
-	const char *dead_letters_prefix;	/* errors.deadletterqueue.topic.name.prefix of the broker's file */
 	bool follower_reads;		/* replica.selector.class */
 	uint32_t follower_silence_ms;	/* after which a leader without a lease takes itself for isolated */
 	int release;			/* kafka.version, as in wire/kafka_release.h */

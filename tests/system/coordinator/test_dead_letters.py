@@ -335,12 +335,12 @@ def test_nobody_gains_a_permission_by_dead_letters(secured_cluster):
     allow("Read", "--topic", "secret")
     assert next_letter() == ("classified", None)
 
-    def forge(group, topic):
+    def forge(group, topic, to="dlq.g"):
         results = []
         producer = Producer({"bootstrap.servers": cluster.address("ADMIN"), "security.protocol": "SASL_PLAINTEXT",
                              "sasl.mechanism": "PLAIN", "sasl.username": "half", "sasl.password": USERS["half"],
                              "compression.type": "lz4"})
-        producer.produce("dlq.g", "x" * 1000, headers={"__dlq.errors.group": group, "__dlq.errors.topic": topic},
+        producer.produce(to, "x" * 1000, headers={"__dlq.errors.group": group, "__dlq.errors.topic": topic},
                          on_delivery=lambda error, _: results.append(error.code() if error else 0))
         assert producer.flush(60) == 0
         return results[0]
@@ -354,4 +354,8 @@ def test_nobody_gains_a_permission_by_dead_letters(secured_cluster):
     assert (forge("any", "any"), forge("any", "secret"), forge("g", "any")) == (0, 29, 29), "a Deny wins over *"
     assert alter("admin", {LETTER_TOPIC: None}, operation=1) == 0
     assert (forge("any", "any"), forge("any", "secret")) == (0, 29), "no group names the topic at present"
+    cluster.create_topic("failed.g")
+    for prefix, code in ("failed.", 29), ("other.", 0), ("", 29):
+        cluster.moldau("configs", "set", "--broker-defaults", f"errors.deadletterqueue.topic.name.prefix={prefix}")
+        wait_for(f"the prefix {prefix!r} counts", lambda code=code: forge("any", "secret", "failed.g") == code)
     assert "author" not in cluster.moldau("configs", "describe", "--group", "g", "--all").stdout

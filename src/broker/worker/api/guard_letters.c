@@ -18,12 +18,9 @@
 /* A letter that is forged before a group names its topic would be sent again all the same. */
 static bool may_take_letters(struct req *q, const struct image_topic *topic)
 {
-	const char *prefix = q->w->conf.dead_letters_prefix;
-	struct str name = topic->name;
-
 	if (image_is_dead_letter_topic(q->w->im, topic))
 		return true;
-	return prefix && prefix[0] != 0 && str_skip_prefix(&name, prefix);
+	return str_has_prefix(topic->name, image_dead_letters_prefix(q->w->im));
 }
 
 /* Large batches must still get through for a copying tool, and to a topic of another application's dead letters. */
