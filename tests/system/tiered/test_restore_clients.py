@@ -17,6 +17,7 @@ from tiered.test_restore_operations import wait_downloading, with_bad_record
 from tiered.test_restore_points import differences, set_share_start
 from tiered.test_take_back import BACK, UNKNOWN_MEMBER_ID, UNKNOWN_TOPIC_ID, values, wait_done
 
+NOT_LEADER_OR_FOLLOWER = 6
 LINE_PRODUCER = """
 import sys
 from confluent_kafka import Producer
@@ -60,6 +61,13 @@ def fetch_position(connection):
     return response["topics"][0]["partitions"][0]["committed_offset"]
 
 
+def fetch_orders(cluster, version):
+    topics = [{"topic": "orders", "partitions": [{"partition": 0, "fetch_offset": 2, "partition_max_bytes": 1000}]}]
+    with Connection(cluster.bootstrap) as connection:
+        response = connection.call("Fetch", version, max_wait_ms=100, min_bytes=1, topics=topics)
+    return response["responses"][0]["partitions"][0]
+
+
 def test_groups_read_their_other_topics_while_one_is_downloaded(tiered):
     cluster, _, _ = with_bad_record(tiered)
     cluster.create_topic("payments")
@@ -83,6 +91,10 @@ def test_groups_read_their_other_topics_while_one_is_downloaded(tiered):
         return all(value in got for got in seen.values())
 
     wait_for("the other topic", lambda: have_read(b"paid"), 60)
+    # KafkaJS sends version 11, and discards a response in which any partition has an error.
+    withheld = fetch_orders(cluster, 11)
+    assert (withheld["error_code"], withheld["high_watermark"]) == (0, 3) and not withheld["records"]
+    assert fetch_orders(cluster, 12)["error_code"] == NOT_LEADER_OR_FOLLOWER
     put_back(hidden)
     wait_done(cluster)
     wait_for("the restored topic", lambda: have_read(b"bad payload"), 60)

@@ -20,6 +20,7 @@
 /* A range up to this size is copied: sendfile would cost more, with its own system calls and packets. */
 #define COPY_MAX (32U << 10)
 #define FIRST_VERSION_WITH_OWN_TAGS 16
+#define LAST_KAFKAJS_VERSION 11
 #define EPOCH_IDS_MAX 256		/* in the response of one partition */
 #define EXTRA_BYTES (64U << 10)		/* beyond max_bytes, for a partition in which a follower keeps up, */
 #define EXTRA_TOTAL_BYTES (512U << 10)	/* and for all of them */
@@ -55,6 +56,11 @@ static bool means_former_name(const struct fetch *f, const struct fetch_want *wa
 	return want->leader_epoch != p->part.leader_epoch;
 }
 
+static bool awaits_restore(const struct fetch *f, const struct api_place *p)
+{
+	return p->error == KAFKA_NONE && f->replica_id < 0 && topic_is_restoring(p->topic.mirror);
+}
+
 /* *place is zeroed, or what an earlier call found in the same image: the topic is often the same. */
 static void find(struct fetch *f, const struct fetch_want *want, struct api_place *place)
 {
@@ -71,8 +77,8 @@ static void find(struct fetch *f, const struct fetch_want *want, struct api_plac
 	if (means_former_name(f, want, place))
 		place->error = KAFKA_UNKNOWN_TOPIC_ID;
 	guard_fetch(f->q, f->replica_id >= 0, f->by_id ? STR_NULL : want->topic, place);
-	if (place->error == KAFKA_NONE && f->replica_id < 0 && topic_is_restoring(place->topic.mirror))
-		place->error = KAFKA_NOT_LEADER_OR_FOLLOWER;	/* every client retries that */
+	if (awaits_restore(f, place) && f->q->version > LAST_KAFKAJS_VERSION)
+		place->error = KAFKA_NOT_LEADER_OR_FOLLOWER;	/* which clients retry */
 	if (place->error == KAFKA_NONE && f->replica_id >= 0 && !is_replica(place, f->replica_id))
 		place->error = want->leader_epoch >= 0 ? KAFKA_UNKNOWN_LEADER_EPOCH :
 							 KAFKA_NOT_LEADER_OR_FOLLOWER; /* trap 57 */
@@ -530,6 +536,17 @@ static void expose_damage(struct fetch *f, struct fetch_got *g, const struct api
 		g->error = KAFKA_CORRUPT_MESSAGE;
 }
 
+/*
+ * After an error in one partition, KafkaJS discards the whole response, and so reads none of its other topics. The end
+ * is given as beyond the consumer's position, or it would believe that it has read all records.
+ */
+static void withhold_records(const struct fetch_want *want, struct fetch_got *g)
+{
+	g->is_withheld = true;
+	g->high_watermark = g->last_stable = clamp(want->offset, 0, INT64_MAX - 1) + 1;
+	g->log_start = -1;
+}
+
 static void read_partition(struct fetch *f, uint32_t i, struct api_place *place)
 {
 	struct fetch_want *want = f->wants[i];
@@ -552,6 +569,10 @@ static void read_partition(struct fetch *f, uint32_t i, struct api_place *place)
 	}
 	g->slot = want->slot = place->part.slot;
 	g->topic_id = place->topic.id;
+	if (awaits_restore(f, place)) {
+		withhold_records(want, g);
+		return;
+	}
 	g->hides_fillers = f->replica_id < 0 && f->q->version >= FETCH_FIRST_BATCH_VERSION &&
 			   fetch_may_meet_fillers(&place->topic);
 	int err = part_view(w->env->table, g->slot, &place->topic.id, want->partition, &v);
@@ -605,6 +626,8 @@ bool fetch_has_moved(const struct fetch *f, const struct fetch_want *want, const
 {
 	struct part_view v;
 
+	if (got->is_withheld)
+		return false;
 	return part_view(f->q->w->env->table, want->slot, &got->topic_id, want->partition, &v) != OK ||
 	       limit_of(f, &v) != want->limit || v.high_watermark != got->high_watermark ||
 	       v.log_start != got->log_start || v.end < want->offset;
@@ -639,6 +662,8 @@ bool fetch_is_worth_a_look(struct fetch *f, struct fetch_want *want)
 	struct part_view v;
 
 	find(f, want, &place);
+	if (awaits_restore(f, &place))
+		return false;
 	if (place.error != KAFKA_NONE || place.part.slot != want->slot ||
 	    part_view(f->q->w->env->table, want->slot, &place.topic.id, want->partition, &v) != OK)
 		return true;
