@@ -114,6 +114,26 @@ int part_flush_epochs(struct part_table *t, uint32_t slot, struct part_record *r
 
 /* ---- truncation ------------------------------------------------------------------------------- */
 
+/*
+ * Where the search for an offset begins. A fetcher searches in its loop, so a walk through a whole segment, which a
+ * follower has to read from the disk, would stop the commits of all its partitions.
+ */
+static uint64_t find_search_start(const struct log_replica *lr, const struct part_pub *pub, struct log_walk *w,
+				  uint64_t base, uint64_t offset)
+{
+	uint32_t entries = base == pub->w[W_SEG] ? (uint32_t)(pub->w[W_INDEX] >> 32) : log_index_count(lr, base);
+	struct log_index_entry e;
+	struct log_head h;
+
+	if (offset == base || offset - base > UINT32_MAX)
+		return 0;
+	log_index_find(lr, base, entries, (uint32_t)(offset - base - 1), &e);
+	/* The index is only a hint, and a wrong position would cut a batch in two. */
+	if (log_walk_head(w, e.pos, &h) != OK || (uint64_t)h.base_offset != base + e.rel)
+		return 0;
+	return e.pos;
+}
+
 /* Where the log would end if everything from offset on went: base of the first batch that goes,
  * its segment and position, and what its index still counts. */
 static int cut_place(struct part_table *t, uint32_t slot, struct part_record *r,
@@ -142,6 +162,7 @@ static int cut_place(struct part_table *t, uint32_t slot, struct part_record *r,
 		err = t->disk->calls->size(t->disk, file, &bytes);
 	if (!err) {
 		log_walk_init(&w, t->disk, file, bytes, false);
+		pos = find_search_start(&lr, pub, &w, base, offset);
 		err = log_walk_offset(&w, &pos, (int64_t)offset, &h);
 		pub->w[W_END] = err == OK ? (uint64_t)h.base_offset : offset;
 		if (err == E_RANGE)	/* just behind its last batch */

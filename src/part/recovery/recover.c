@@ -322,6 +322,21 @@ static bool may_have_holes(const struct recovery *k, uint64_t next_base)
 	return next_base <= k->recovery_point || was_compacted(k, next_base) || mutant(HOLES_ALLOWED);
 }
 
+/* L8. Seconds of synced records lie above the recovery point, and commits would wait for their second write. */
+static int write_unsynced_again(struct recovery *k, int file, uint64_t pos, uint64_t bytes)
+{
+	uint64_t from = pos;
+	struct log_walk w;
+	struct log_head h;
+
+	if (k->synced <= k->recovery_point)
+		return part_write_again(k->t, file, pos, bytes);
+	log_walk_init(&w, k->t->disk, file, bytes, false);
+	int err = log_walk_offset(&w, &from, (int64_t)k->synced, &h);
+
+	return part_write_again(k->t, file, err == OK || err == E_RANGE ? from : pos, bytes);
+}
+
 /* Walks [first_pos, bytes): headers alone up to the recovery point, then with CRC. */
 static int walk(struct recovery *k, int file, uint64_t bytes, uint64_t next, uint64_t next_base)
 {
@@ -360,7 +375,7 @@ static int walk(struct recovery *k, int file, uint64_t bytes, uint64_t next, uin
 	/* Before the check: a page that is clean may leave the cache meanwhile, and the disk's comes in its place. Not
 	 * where a snapshot says that it is durable (L4): the checkpoint may be lost. */
 	if (!err && next_base > (uint64_t)k->replay_from && !mutant(TAIL_NOT_WRITTEN))
-		err = part_write_again(k->t, file, s.pos, bytes);	/* L8 */
+		err = write_unsynced_again(k, file, s.pos, bytes);
 	if (!err)
 		err = log_scan(&s);
 	k->last_epoch = s.epoch;
@@ -730,6 +745,7 @@ int part_recover_locked(struct part_table *t, uint32_t slot, struct part_record 
 			if (!err && !reset)
 				err = part_cut_files(t, slot, r, &was);
 			limit = was.w[W_END];
+			k.synced = reset ? 0 : atomic_load(&r->synced);
 			if (k.recovery_point > limit)
 				k.recovery_point = limit;
 			k.lr = part_files(t, slot, r);

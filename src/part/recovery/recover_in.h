@@ -21,6 +21,7 @@ struct recovery {
 	const struct log_ckpt_entry *ckpt;
 	uint64_t recovery_point;
 	uint64_t durable;		/* nothing below it may be truncated; at least the recovery point */
+	uint64_t synced;		/* in a truncation: a sync of the segments has covered all below it */
 	uint64_t holes;			/* in front of it compaction may have made some */
 	uint64_t purged;		/* purge.h */
 	bool purge_saved;		/* purge-checkpoint has saved_purge */

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "base/rng.h"
+#include "part/role.h"
 #include "tests/unit/partworld.h"
 
 static int descriptors;
@@ -129,6 +130,45 @@ static int count_pread(struct disk *d, int file, void *buf, size_t len, uint64_t
 {
 	preads++;
 	return md_pread(d, file, buf, len, off, ret_len);
+}
+
+static size_t written_bytes;
+
+static int count_pwritev(struct disk *d, int file, const struct disk_piece *v, int n, uint64_t off)
+{
+	for (int i = 0; i < n; i++)
+		written_bytes += v[i].len;
+	return md_pwritev(d, file, v, n, off);
+}
+
+/* After a failover, producers wait for this. */
+Test(rare, a_truncation_searches_by_the_index_and_writes_only_unsynced_records_again)
+{
+	enum { SYNCED = 400, UNSYNCED = 10, BYTES = 20000 };
+	const struct part_assignment follow = {
+		.role = { .kind = PART_FOLLOWER, .leader_epoch = 9, .durability = PART_QUORUM },
+	};
+	struct world w = { .conf = { 0 } };
+
+	up(&w);
+	w.conf.segment_bytes = 2 * SYNCED * BYTES;
+	for (int i = 0; i < SYNCED; i++)
+		put(&w, -1, -1, 1, 1000, BYTES);
+	sync_all(&w);
+	for (int i = 0; i < UNSYNCED + 1; i++)
+		put(&w, -1, -1, 1, 1000, BYTES);
+	cr_assert_eq(part_assign_role(w.t, w.slot, &follow, 0), OK);
+	struct disk_calls calls = *w.disk->port.calls;
+
+	calls.pread = count_pread;
+	calls.pwritev = count_pwritev;
+	w.disk->port.calls = &calls;
+	cr_assert_eq(part_follow_truncate(w.t, w.slot, 9, SYNCED + UNSYNCED, false), OK);
+	cr_expect_lt(preads, 20, "%d", preads);
+	cr_assert_eq(part_slot_recover(w.t, w.slot, false, 1000), OK);
+	cr_expect_eq(view(&w).end, SYNCED + UNSYNCED);
+	cr_expect_eq(written_bytes / BYTES, UNSYNCED, "%zu", written_bytes);
+	down(&w);
 }
 
 /* DeleteRecords leaves a GB in front of it: who looks through that keeps all others waiting. */
