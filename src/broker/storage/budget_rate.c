@@ -97,6 +97,8 @@ static uint64_t lower_rate(struct budget_rate *r, uint64_t rate, uint64_t percen
 {
 	bool is_draining = percent < r->last_percent * 9 / 10;
 
+	/* Steps from a rate that is not used up would take seconds to have any effect. */
+	rate = min(rate, r->used_bytes_per_s * 9 / 8);
 	if (r->calm_periods > 0)
 		r->harmful_bytes_per_s = rate;
 	r->calm_periods = 0;
