@@ -72,8 +72,9 @@ static const struct name_row {
 
 static const struct conf_def *find_def(const struct conf_def *v, uint32_t n, struct str name)
 {
-	for (uint32_t i = 0; i < n; i++)
-		if (str_is(name, v[i].name))
+	/* Most names differ in their first byte, which saves measuring them. */
+	for (uint32_t i = 0; i < n && name.len > 0; i++)
+		if (v[i].name[0] == name.p[0] && str_is(name, v[i].name))
 			return &v[i];
 	return NULL;
 }
