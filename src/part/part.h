@@ -217,6 +217,7 @@ struct part_view {			/* a consistent copy of the published state, taken without 
 	int64_t end;			/* log end offset */
 	int64_t synced;			/* everything below is durable in the segments */
 	int64_t durable;		/* the same in the segments or the journal (part/journal/journal.h) */
+	int64_t replay_start;		/* a truncation would read the log again from here; 0: not known */
 	int32_t leader_epoch;		/* of a leader its own; of a follower that of its last batch */
 	int32_t last_epoch;		/* of the last batch; -1: none */
 	bool leads;

@@ -1,14 +1,16 @@
 /*
- * page_cache.c - takes what a follower has synced out of the page cache, but for the last second or two.
+ * page_cache.c - takes what a follower has synced out of the page cache, up to its last producer snapshot.
  *
  * Those records are rarely read. Their pages are then used again for the next appends, and the cache is left to the
  * leaders' logs. Nothing is evicted of compacted topics, or while consumers read from this broker's followers.
+ *
+ * After a failover, a follower that was ahead of the new leader truncates, and replays its log from that snapshot. The
+ * partition's producers wait meanwhile, for seconds if those records have to come from a busy volume.
  */
 #include "base/mem.h"
 #include "broker/storage/storage.h"
 #include "log/log.h"
 
-#define TAIL_TICKS 2
 #define STEP_BYTES (UINT64_C(2) << 20)	/* the largest folio; one that is only partly in a range stays */
 #define PENDING_MAX 64
 #define FOLLOWER_READ_MS 600000
@@ -53,24 +55,33 @@ void page_cache_release(struct storage *st, uint32_t slot, const struct image_to
 {
 	struct slot *s = storage_slot(st, slot);
 	struct cached_pages *c = &s->pages;
-	uint64_t end = c->synced_pos / STEP_BYTES * STEP_BYTES;
+	uint64_t end = c->next_pos / STEP_BYTES * STEP_BYTES;
+	struct part_key key;
+	struct part_view v;
 
-	if (st->ticks < c->tick + TAIL_TICKS || st->evictions_pending >= PENDING_MAX || st->draining)
+	if (st->evictions_pending >= PENDING_MAX || st->draining)
+		return;
+	part_slot_key(st->env->table, slot, &key);
+	if (part_view(st->env->table, slot, &key.topic_id, key.partition, &v) != OK)
+		return;
+	if (v.end < c->next_offset) {	/* truncated, or another replica has the slot */
+		*c = (struct cached_pages){ 0 };
+		return;
+	}
+	if (v.replay_start < c->next_offset)
 		return;
 	bool evicts = !may_be_read(st, s, topic);
 
-	if (c->seg != c->synced_seg) {
+	if (c->seg != c->next_seg) {
 		if (evicts && c->pos > 0)
 			evict(st, slot, c->seg, c->pos, 0);
-		c->seg = c->synced_seg;
+		c->seg = c->next_seg;
 		c->pos = 0;
 	}
 	if (evicts && end > c->pos)
 		evict(st, slot, c->seg, c->pos, end - c->pos);
 	c->pos = end;
-	c->tick = st->ticks;
-	if (s->unsynced <= s->pos) {
-		c->synced_seg = s->seg;
-		c->synced_pos = s->pos - s->unsynced;
-	}
+	c->next_seg = v.segment_base;
+	c->next_pos = v.segment_bytes;
+	c->next_offset = v.end;
 }

@@ -38,8 +38,8 @@ struct sync_wait {			/* of appends, for broker/latency.h */
 
 struct cached_pages {			/* of a follower; page_cache.c */
 	uint64_t seg, pos;		/* the log is out of the page cache up to here, */
-	uint64_t synced_seg, synced_pos;	/* and was synced up to here, */
-	uint64_t tick;			/* at this tick */
+	uint64_t next_seg, next_pos;	/* and leaves it up to here */
+	int64_t next_offset;		/* when a producer snapshot has reached this offset */
 };
 
 struct sync_lag {			/* how long a replica takes to make its log end durable; load.c */

@@ -158,20 +158,23 @@ static uint64_t count_evicted_megabytes(bool follows)
 {
 	struct part_assignment follow = { .role = { .kind = PART_FOLLOWER, .durability = PART_QUORUM } };
 
-	for (int i = 0; i < 9; i++)
+	for (int i = 0; i < 65; i++) {	/* enough for a producer snapshot */
 		append_megabyte();
+		if (i % 13 == 12)
+			run_for(300000);
+	}
 	if (follows)
 		cr_assert_eq(part_assign_role(the.env.table, 0, &follow, 0), OK);
-	run_for(500000);
-	cr_expect_eq(the.evicted_bytes, 0, "the tail stays");
-	run_for(5000000);
+	run_for(2500000);
+	cr_expect_eq(the.evicted_bytes, 0, "a truncation would read all of it");
+	run_for(10000000);
 	return the.evicted_bytes >> 20;
 }
 
-Test(storage, a_follower_releases_its_synced_pages)
+Test(storage, a_follower_releases_the_pages_below_its_producer_snapshot)
 {
 	up();
-	cr_expect_eq(count_evicted_megabytes(true), 8);
+	cr_expect_eq(count_evicted_megabytes(true), 64);
 }
 
 Test(storage, a_leader_keeps_its_pages)
