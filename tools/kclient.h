@@ -78,7 +78,7 @@ const char *kc_reason(const struct kc *k, int err);
 int kc_fail(struct kc *k, const char *what, int err);
 /* "36 TOPIC_ALREADY_EXISTS" with the broker's message when there is one; returns CLI_FAILED. */
 int kc_refused(const char *what, int16_t code, struct str message);
-/* The same, for a request to which the usual reason and advice for that code do not apply. */
+/* As kc_refused(), for a request to which the usual reason and advice for that code do not apply. */
 int kc_refused_because(const char *what, int16_t code, const char *reason, const char *advice);
 
 #endif

@@ -16,7 +16,7 @@ struct backup_port {
 	int64_t (*now_ms)(void *ctx);		/* monotonic */
 	/* To the group's coordinator, or with NULL to any broker. The response lasts until the next call. */
 	int (*call)(void *ctx, const char *group, int16_t key, int16_t version, const void *request, void *response);
-	/* The same to one broker. Only a broker's own port has it. */
+	/* Sends a request to one broker. Only a broker's own port has this call. */
 	int (*call_broker)(void *ctx, int32_t id, int16_t key, int16_t version, const void *request, void *response);
 	void (*show_progress)(void *ctx, const char *line);
 	void (*on_fault)(void *ctx, struct str topic, int32_t partition, const char *message);	/* of the backup */

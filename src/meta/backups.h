@@ -120,9 +120,9 @@ struct backup_report meta_backup_report(const struct meta *m, int32_t broker_id)
 int32_t meta_backup_manager(const struct meta *m);
 /* BACKUP-11: whether the logs of a topic that is deleted now would wait for its last point. */
 bool meta_backup_keeps_deleted(const struct meta *m);
-/* Whether those of a deleted topic of this name still do. */
+/* Whether the replicas of a deleted topic of this name still wait for its last point. */
 bool meta_backup_keeps_name(const struct meta *m, struct str name, int64_t now_ms);
-/* The same for the directory in which they lie. */
+/* Whether a deleted topic's replicas in this directory still wait for its last point. */
 bool meta_backup_keeps_directory(const struct meta *m, struct str directory, int64_t now_ms);
 
 static inline struct str backup_directory_of(const struct backup_topic *topic)

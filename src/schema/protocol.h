@@ -44,8 +44,8 @@ enum schema_operation {
 	SCHEMA_PING,			/* succeeds if the process works, and is confined */
 	SCHEMA_COLUMNS,			/* of a variant */
 	SCHEMA_ROW_FRAMED,		/* as SCHEMA_DECODE_FRAMED, to a variant and a row with its columns */
-	SCHEMA_ROW_ANY,			/* the same for SCHEMA_DECODE_ANY */
-	SCHEMA_ROW,			/* the same for SCHEMA_DECODE */
+	SCHEMA_ROW_ANY,			/* as SCHEMA_DECODE_ANY, to a variant and a row */
+	SCHEMA_ROW,			/* as SCHEMA_DECODE, to a variant and a row */
 	SCHEMA_TYPE,			/* of a variant: 1 byte, whether it is one of several; then its name, if any */
 };
 

@@ -54,7 +54,7 @@ bool sim_step(struct sim *s);
 void sim_mix(struct sim *s, uint64_t v);
 /* True in p of 1,000,000 cases. */
 bool sim_chance(struct sim *s, uint32_t ppm);
-/* The same, drawn from that part's stream. */
+/* As sim_chance(), but drawn from that part's stream. */
 bool sim_chance_in(struct sim *s, enum sim_part part, uint32_t ppm);
 /* Gives each part a stream of its own, so that one more packet does not change which write a power loss tears. */
 void sim_split_streams(struct sim *s, uint64_t seed);

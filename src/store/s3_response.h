@@ -43,7 +43,7 @@ bool s3_parse_retention(struct str body, struct store_lock *ret);
  * their key, and sets markers->after. False: it is no such page, or would not lead to a later one.
  */
 bool s3_parse_markers(struct str body, const char *prefix, const char *within, struct store_markers *markers);
-/* The same for all versions that are no delete markers. It sets after_version too. */
+/* As s3_parse_markers(), for all versions that are no delete markers. It sets after_version too. */
 bool s3_parse_versions(struct str body, const char *prefix, const char *within, struct store_markers *versions);
 bool s3_is_copy_result(struct str body);
 

@@ -9,7 +9,7 @@
 /* ---- report.c ---- */
 
 json_t *restore_report_json(const struct restore_report *report, bool is_dry_run);
-/* Of a take-back: the table of the clients that have to be restarted. */
+/* Prints the table of the clients that have to be restarted after a take-back. */
 void restore_print_clients(const struct restore_report *report, FILE *to);
 /* is_single: it is that of one topic. */
 void restore_print_report(const struct restore_report *report, bool is_single, bool is_dry_run);

@@ -17,7 +17,7 @@ const char *administrator_create(const struct directory *d);
 void administrator_update(const struct directory *d);
 /* The super user of the broker whose files are in this directory; NULL: it has none. */
 const char *administrator_find_name(const char *files);
-/* That of the first host. Ends the program if there is none. */
+/* The administrator's name in the first host's files. Ends the program if there is none. */
 const char *administrator_require_name(const struct directory *d);
 /* Gives admin.properties, the profile and the hosts' settings a new password. Returns the user for the quorum. */
 struct auth_user administrator_renew(const struct directory *d);
@@ -28,7 +28,7 @@ void administrator_await_login(const struct directory *d);
 
 /* It does not suffice to log in. */
 const char *administrator_format_entry(const struct auth_user *user);
-/* Of the broker whose files are in this directory; NULL: it has none. */
+/* The administrator's entries of the broker whose files are in this directory; NULL: it has none. */
 const char *administrator_read_entries(const char *files);
 /* Whether they give the user of admin.properties another password than that file has. */
 bool administrator_is_outdated(const struct directory *d, const char *entries);

@@ -4,7 +4,7 @@
 
 #include "common.h"
 
-/* Of the files of a directory. tar reports no error for an archive that ends between two files, so `last` marks it. */
+/* Packs a directory's files. tar accepts an archive that is cut off between two files, so `last` marks the end. */
 struct bytes archive_pack(const char *directory, const char *last);
 /* Into a new directory. */
 void archive_unpack(int archive, const char *directory);

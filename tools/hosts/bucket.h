@@ -20,7 +20,7 @@ void bucket_take_secrets(const struct directory *d, const char *files);
 
 /* These three take a file with a broker's settings, whose paths are those of this machine. */
 bool bucket_is_configured(const char *file);
-/* Of the store's settings and of the files that they name, wherever those are. */
+/* A digest of the store's settings and of the files that they name, wherever those are. */
 const char *bucket_digest_access(const char *file);
 /* Writes, reads and deletes an object. Returns the lines that say what has failed, or NULL. */
 const char *bucket_try(const char *file);

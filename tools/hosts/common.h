@@ -46,7 +46,7 @@ void hosts_say(const struct cli *c, const char *format, ...) __attribute__((form
 void hosts_warn(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* Another program's messages, indented, to the standard error. */
 void hosts_show_lines(const char *text);
-/* That of --timeout. */
+/* The value of --timeout. */
 int64_t hosts_timeout_s(const struct cli *c);
 /* Monotonic. */
 int64_t hosts_now_ms(void);

@@ -59,7 +59,7 @@ void directory_check_set_options(const struct cli *c);
 void directory_apply_set_options(const struct directory *d);
 /* Brings the hosts' settings from what `before` needs to what the inventory needs, and keeps the operator's edits. */
 void directory_follow_inventory(const struct directory *d, struct inventory *before);
-/* The same for one host, which both inventories have. */
+/* As directory_follow_inventory(), for one host, which both inventories have. */
 void directory_follow_host(const struct directory *d, struct inventory *before, int node);
 /* Gives a new host the files of an existing one, with the operator's edits, but without its certificates. */
 void directory_copy_host(const struct directory *d, const struct inventory_host *from, const struct inventory_host *to);

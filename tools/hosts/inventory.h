@@ -54,14 +54,14 @@ struct inventory {
 
 /* *ret_node, unless that is NULL, gets the member "node", which must name one of the hosts. */
 struct inventory *inventory_read(const char *path, int *ret_node);
-/* The same for a text. `source` is for messages. */
+/* As inventory_read(), from a text. `source` is for messages. */
 struct inventory *inventory_parse(const char *text, const char *source, int *ret_node);
 /* node is 0 for cluster.json. */
 const char *inventory_encode(const struct inventory *inventory, int node);
 struct inventory *inventory_copy(const struct inventory *inventory);
 /* Whether it has every change of `other`. That includes being the same revision. */
 bool inventory_descends_from(const struct inventory *inventory, const struct inventory *other);
-/* Of two that have gone different ways, the one with more changes counts as the newer. */
+/* Of two inventories that have gone different ways, the one with more changes counts as the newer. */
 bool inventory_is_newer(const struct inventory *inventory, const struct inventory *other);
 
 /* NULL: there is none. */
@@ -70,7 +70,7 @@ struct inventory_host *inventory_find_address(struct inventory *inventory, const
 
 /* The address in its usual spelling. What cannot be the address of a host ends the program. */
 const char *inventory_check_address(const char *text);
-/* The same for "ADDRESS" or "ADDRESS=BOUND-ADDRESS". *ret_bound gets the second part, or NULL. */
+/* Checks "ADDRESS" or "ADDRESS=BOUND-ADDRESS", and returns the first part. *ret_bound gets the second part, or NULL. */
 const char *inventory_check_host(const char *text, const char **ret_bound);
 /* For the names of clusters, profiles and zones. */
 bool inventory_is_name(const char *text);

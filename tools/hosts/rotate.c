@@ -27,7 +27,7 @@
 
 #define QUORUM_TIMEOUT_MS 30000
 
-/* Of each host, in the last round. A fault that appears between two rounds must not count as one from before. */
+/* What each host passed in the last round. A fault that appears between two rounds must not count as an old one. */
 static unsigned passed_checks[INVENTORY_HOSTS_MAX];
 
 /* The lease is taken for each round, since its connection could not outlast the CA that it began with. */

@@ -17,7 +17,7 @@ struct letter {
 	int32_t partition;		/* of the dead-letter topic, as are the next two */
 	int64_t offset, timestamp;
 	char topic[LETTERS_TOPIC_BYTES];	/* of the record that failed; "": the letter does not name it */
-	char topic_id[UUID_TEXT + 1];	/* the same; Kafka and release 0.6.0 do not name it */
+	char topic_id[UUID_TEXT + 1];	/* of the record that failed; Kafka and release 0.6.0 do not name it */
 	int64_t source_partition, source_offset, deliveries;	/* -1: the letter does not say */
 	const char *reason;		/* "rejected", "delivery_limit" or "unknown" */
 	char omitted[32];		/* why it has no copy although it should; "": it does not say */

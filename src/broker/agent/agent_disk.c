@@ -33,7 +33,7 @@ static uint64_t sum_copy_bytes(struct part_table *table)
 	return bytes;
 }
 
-/* Of the other brokers that run; 0 if there are none. */
+/* The share among the other brokers that run; 0 if there are none. */
 static uint32_t find_percent_of_good_disks(const struct agent *a)
 {
 	uint32_t others = 0, well = 0;

@@ -98,7 +98,7 @@ static bool holds_up_writes(const struct scan *s, const struct meta_part *p, con
 		return f->lag_ms > 0;
 	if (!has_worse_disk(s, b))
 		return false;
-	/* One whose disk is slow or refuses writes still fetches. It would set the pace of all producers. */
+	/* A follower whose disk is slow or refuses writes still fetches. It would set the pace of all producers. */
 	return !b->disk_recovering || f->silent_ms > s->pause_ms || f->lag_ms > s->pause_ms;
 }
 

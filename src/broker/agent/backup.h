@@ -19,7 +19,7 @@ int64_t agent_ask_for_point(struct agent *a);
 bool agent_awaits_point(const struct agent *a, int64_t round);
 /* BACKUP-11: whether the replica in this slot, whose topic is deleted, has to stay for its last point. */
 bool agent_keeps_for_backup(const struct agent *a, uint32_t slot, const struct part_key *key);
-/* The same after a clean restart: gives those of them a slot again. */
+/* After a clean restart, gives a slot again to the deleted replicas that have to stay for their last point. */
 void agent_reopen_for_backup(struct agent *a);
 /* BACKUP-13: whether the replica in this slot is the one that the topic had before it was deleted and restored. */
 bool agent_is_from_before_undeletion(const struct agent *a, const struct meta_topic *t, uint32_t slot);

@@ -140,7 +140,7 @@ uint32_t saturation_tail_bytes(const struct saturation *s)
 	return s->request_bytes / 4 * 3;
 }
 
-/* Those who write little must not queue behind those who write much. */
+/* A partition that gets few bytes must not queue behind those that get many. */
 static bool is_small(const struct saturation *s, const struct saturation_waiting *w)
 {
 	return w->bytes <= s->request_bytes / 4;

@@ -99,7 +99,7 @@ struct saturation_turn saturation_open_turn(const struct saturation *s, uint32_t
 bool saturation_admit(struct saturation *s, struct saturation_turn *turn, const struct saturation_waiting *w);
 /* Whether the sync in place of a partition that was admitted is a part of the turn. */
 bool saturation_joins_turn(const struct saturation *s, const struct saturation_waiting *w);
-/* Of such a sync. */
+/* A sync that is a part of the turn begins, or ends. */
 void saturation_begin_sync(struct saturation *s, uint64_t now_us);
 void saturation_end_sync(struct saturation *s, uint64_t now_us);
 

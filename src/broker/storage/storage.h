@@ -299,7 +299,7 @@ void sync_activate(struct storage *st, uint32_t slot);
 void sync_request(struct storage *st, uint32_t slot);
 /* Syncs the replica's own files, after the sync that is in flight. */
 void sync_in_place(struct storage *st, uint32_t slot);
-/* The same as a part of a turn on a saturated volume. */
+/* Syncs the replica's own files as a part of a turn on a saturated volume. */
 void sync_in_turn(struct storage *st, uint32_t slot);
 /* Ends a finished sync that found the partition locked, whatever became of the replica. */
 void sync_resume(struct storage *st, uint32_t slot);

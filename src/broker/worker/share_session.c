@@ -13,7 +13,7 @@
 #define THROTTLE_TIME_AT 9		/* after the length, the correlation id and the header's tags */
 #define DECODED_BYTES_MAX ((size_t)16 << 20)
 
-/* So the consumer is listed among the clients of its topics. */
+/* Lists the share consumer among the clients of its topics. */
 static void note_topics(const struct req *q, const struct share_fetch_request *fetch)
 {
 	struct image_topic topic;

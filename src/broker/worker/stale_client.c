@@ -127,7 +127,7 @@ static int16_t check_positions(const struct req *q, struct reflect committed)
 	/* A removed member that has connected anew has brought its positions along. */
 	if (client->was_member && !client->has_positions)
 		return KAFKA_UNKNOWN_MEMBER_ID;
-	/* So has a consumer outside a group, which only the leader epoch of its last record shows. */
+	/* Outside a group, only the leader epoch of a position shows that it is outdated. */
 	if (has_position_in_kept_topic(q, &topic, committed))
 		return KAFKA_UNKNOWN_MEMBER_ID;
 	return KAFKA_NONE;

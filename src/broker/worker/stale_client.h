@@ -20,7 +20,7 @@ struct stale_client {			/* zero: of a new connection */
 	bool was_member;		/* of a group */
 	bool has_positions;		/* it has fetched the offsets of named partitions, as consumers do */
 	int64_t began_stamp;		/* last_exchange_ms at its first request */
-	int64_t positions_stamp;	/* the same, or at its last OffsetFetch */
+	int64_t positions_stamp;	/* last_exchange_ms at its last OffsetFetch, or else began_stamp */
 	struct uuid refused_topic;	/* the kept topic that has refused it, */
 	uint64_t refused_since_us;	/* for the first time then */
 	uint32_t hidden_ids[STALE_CLIENT_HIDDEN_IDS], hidden_ids_n;	/* a ring of checksums of names with ids */

@@ -31,7 +31,7 @@ struct stuck_client {
 bool stuck_client_uses_librdkafka(const struct conn *c);
 /* Whether its Metadata should list the brokers of away.h. An admin client asks for no topic, and then every broker. */
 bool stuck_client_needs_fenced_brokers(const struct req *q, bool names_topics);
-/* Of an OffsetFetch request. */
+/* The request must be an OffsetFetch. */
 bool stuck_client_names_partitions(struct req *q);
 void stuck_client_note_response(struct req *q, struct reply *response);
 bool stuck_client_is_suspected(const struct conn *c, uint64_t now_us);

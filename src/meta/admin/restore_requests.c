@@ -285,7 +285,7 @@ static bool is_same_request(const struct restore_operation *op, const struct sta
 	return str_eq(op->time_option, q->time_option) || mutant(RESTORE_JOINS_OTHER);
 }
 
-/* Of an operation that has ended. With "--at 1h", a second one would bring back what the first has taken away. */
+/* Repeated with "--at 1h" after its end, a take-back would bring back what it has taken away. */
 static bool is_late_repetition(struct control *x, const struct restore_operation *op,
 			       const struct start_restore_request *q)
 {

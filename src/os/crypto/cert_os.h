@@ -56,7 +56,7 @@ bool cert_os_has_key_of(const char *pem, const char *identity);
 bool cert_os_is_signed_by(const char *pem, const char *trusted);
 /* Whether the first certificate in the text is for this name or address. */
 bool cert_os_is_for_host(const char *pem, const char *host);
-/* Of the first certificate in the text; "" if there is none. */
+/* The common name of the first certificate in the text; "" if there is none. */
 void cert_os_get_common_name(const char *pem, char *ret, size_t cap);
 
 #endif

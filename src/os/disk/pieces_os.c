@@ -28,7 +28,7 @@ static void wait_for_turn(struct pieces_os_payer payer, uint64_t bytes, uint64_t
 
 	if (!payer.budget)
 		return;
-	/* Those who no longer wait would keep the debt at its limit, and starve those who do. */
+	/* Reads past their deadline would keep the debt at its limit, and starve those that wait. */
 	if (began_us >= deadline_us) {
 		atomic_fetch_add(&payer.budget->spent_bytes, bytes);
 		return;

@@ -15,7 +15,7 @@
 
 /* The settings as the last archive had them, which tells the edits that were made on this host from an archive's. */
 #define HOST_FILES_RECORD HOSTS_ETC "/.installed"
-/* The same for the other files, as lines NAME=SHA-256. */
+/* The last archive's files other than settings, as lines NAME=SHA-256. */
 #define HOST_FILES_DIGESTS HOST_FILES_RECORD "/digests"
 
 /* Ends the program if the daemons' user does not exist. */

@@ -20,9 +20,9 @@ struct local_host local_host_open(const struct cli *c);
 bool local_host_runs(const struct local_host *host, enum service service);
 /* Whether the data directory that the service's settings in `directory` name has ever belonged to a cluster. */
 bool local_host_has_data(const char *directory, enum service service);
-/* The same for the settings in this file. */
+/* As local_host_has_data(), for the settings in this file. */
 bool local_host_settings_have_data(const char *file, enum service service);
-/* Of the installed settings files. */
+/* A digest of the installed settings files. */
 const char *local_host_digest_settings(void);
 
 /* Before a settings file is replaced: remembers with which settings the daemon runs. */

@@ -199,7 +199,7 @@ static json_t *try_archive(const struct application *a, const struct target *t)
 	struct bytes output;
 
 	if (t->found->is_of_0_7) {
-		/* That release does not make this check itself. */
+		/* Release 0.7.0 does not make this check itself. */
 		struct properties present = hosts_read_settings(hosts_path(t->found->files, HOSTS_BROKER_CONF));
 
 		lockout_refuse(a->d.cli, &present, directory_host_file(&a->d, t->host, HOSTS_BROKER_CONF));

@@ -67,7 +67,7 @@ static void end_child(void)
 	_exit(CLI_FAILED);
 }
 
-/* The same for requests that no command makes. `call` returns an exit status. */
+/* Runs a check with requests that no command makes. `call` returns an exit status. */
 static const char *run_call(const struct client_check *check, int (*call)(struct kc *k, const struct client_check *))
 {
 	static const struct cli_option options[] = { CLI_COMMON };

@@ -10,8 +10,8 @@ enum series_source {			/* its argument; its labels */
 	SOURCE_COUNTER,			/* enum counter or enum tally */
 	SOURCE_TIMES,			/* a set of TIME_OF() */
 	SOURCE_BROKER,			/* enum broker_gauge */
-	SOURCE_CONTROLLER,		/* the same; 0 on all brokers but one, as in Kafka */
-	SOURCE_ONLY_CONTROLLER,		/* the same, but absent there */
+	SOURCE_CONTROLLER,		/* enum broker_gauge; 0 on all brokers but one, as in Kafka */
+	SOURCE_ONLY_CONTROLLER,		/* enum broker_gauge; absent on all brokers but one */
 	SOURCE_IDLE,
 	SOURCE_IDLE_WORKERS,		/* -; networkProcessor */
 	SOURCE_IDENTITY,		/* -; id, address */
@@ -22,7 +22,7 @@ enum series_source {			/* its argument; its labels */
 	SOURCE_TOPICS,			/* enum traffic_kind; topic */
 	SOURCE_PARTITION_COUNTS,	/* -; topic. Only the controller has them */
 	SOURCE_REPLICAS,		/* enum replica_field; topic, partition. Those of this broker */
-	SOURCE_PARTITIONS,		/* the same, of leaders; the controller adds those without a leader */
+	SOURCE_PARTITIONS,		/* enum replica_field, of leaders; the controller adds offline partitions */
 	SOURCE_LOG_BYTES,
 	SOURCE_POSITIONS,		/* enum lag_field; the group, topic, partition */
 	SOURCE_POSITION_SUMS,		/* enum lag_field; the group, topic */

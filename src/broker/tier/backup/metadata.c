@@ -126,7 +126,7 @@ static bool is_whole_in_previous_point(const struct round *r, const struct meta_
 	return true;
 }
 
-/* Also under another name. */
+/* The topic may have been restored under another name than its source had. */
 static bool is_restored_from(const struct round *r, const struct meta_topic *topic, const struct backup_topic *source)
 {
 	const struct meta_operation *node = meta_operation_by_name(r->job.t->catalog, str_of(topic->name));

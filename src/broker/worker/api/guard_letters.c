@@ -69,7 +69,7 @@ int16_t guard_check_letters(struct req *q, const struct image_topic *topic, stru
 
 	if (!guard_can_deny(q) || !may_take_letters(q, topic))
 		return KAFKA_NONE;
-	/* That is an old format without headers, or else batch_check() will refuse it. */
+	/* Records that are no batch have an old format without headers, or else batch_check() will refuse them. */
 	if (batch_next(&at, &left, &head, &batch) != OK)
 		return KAFKA_NONE;
 	buf_init(&scratch, find_plain_bytes_max(q, topic));
