@@ -22,6 +22,7 @@ from tiered.test_restore_again import hide_records, put_back
 from tiered.test_restore_operations import ALL, GOOD, restores, wait_downloading
 from tiered.test_restore_points import now
 
+WITHOUT_BUDGET = f"{BUILD}/releases/e36c8fc1/build"
 WITHOUT_EXCHANGES = f"{BUILD}/releases/53427912/build"
 WITHOUT_OPERATIONS = f"{BUILD}/releases/9b192879/build"
 LAST = f"{BUILD}/releases/6b50d36f/build"
@@ -171,8 +172,9 @@ def count_objects(store):
     return sum(path.is_file() for path in store.rglob("*"))
 
 
-@pytest.mark.parametrize(("earlier", "level"), [(WITHOUT_EXCHANGES, 6), (LAST, 4), (WITHOUT_LEVELS, 3)],
-                         ids=["0.6.0", "0.4.0", "0.3.0"])
+@pytest.mark.parametrize(("earlier", "level"),
+                         [(WITHOUT_BUDGET, 7), (WITHOUT_EXCHANGES, 6), (LAST, 4), (WITHOUT_LEVELS, 3)],
+                         ids=["0.7.0", "0.6.0", "0.4.0", "0.3.0"])
 def test_forward_back_and_forward_under_load(tmp_path, earlier, level):
     with hosts(earlier, store_settings(tmp_path)) as cluster:
         for topic, configs in ("plain", {}), ("txn", {}), ("tiered", TIERED):
