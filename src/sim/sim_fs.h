@@ -33,10 +33,10 @@ struct inode {
 
 struct name {				/* a folder entry; node NULL: a folder */
 	struct name *next;
-	char path[PATH_MAX_BYTES];
 	uint32_t hash;			/* of path */
 	struct inode *node;
 	uint64_t dir;			/* 0: a file; else the folder's number, which a rename keeps */
+	char path[PATH_MAX_BYTES];	/* last, so that a search reads one cache line of each entry */
 };
 
 enum entry_kind { EN_CREATE, EN_UNLINK, EN_RENAME };
