@@ -103,6 +103,30 @@ def test_groups_read_their_other_topics_while_one_is_downloaded(tiered):
     assert seen == {"app": [b"paid", b"bad payload"], "newcomer": [b"paid", b"payload", b"payload", b"bad payload"]}
 
 
+def test_a_consumer_that_keeps_committing_does_not_hold_up_the_restore_of_its_deleted_topic(tiered):
+    cluster, _, _ = with_bad_record(tiered)
+    committed(cluster, "orders", 2)
+    cluster.moldau("topics", "delete", "orders")
+    wait_for("its last point",
+             lambda: not as_json(cluster, "backup", "status")["deleted_topics"][0]["awaits_point"], 60)
+    hidden = {}
+    hide_records(cluster, hidden)
+    cluster.moldau("topics", "restore", "orders", "--no-wait")
+    wait_downloading(cluster, "orders")
+    with Connection(cluster.bootstrap) as consumer:
+        wait_for("the restored position", lambda: fetch_position(consumer) == 2, 60)
+        assert commit_as_no_member(consumer, 3) == 0
+        put_back(hidden)
+
+        def is_done():
+            assert commit_as_no_member(consumer, 3) == 0
+            restore, = as_json(cluster, "backup", "restores")
+            assert "has not kept" not in (restore["error"] or "")
+            return restore["state"] == "done"
+
+        wait_for("the restore is done", is_done, 90)
+
+
 def test_the_preview_names_the_clients_and_health_those_that_do_not_recover(tiered):
     cluster, right, _ = with_bad_record(tiered)
     former = topic_id(cluster, "orders")
