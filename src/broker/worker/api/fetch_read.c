@@ -77,8 +77,6 @@ static void find(struct fetch *f, const struct fetch_want *want, struct api_plac
 	if (means_former_name(f, want, place))
 		place->error = KAFKA_UNKNOWN_TOPIC_ID;
 	guard_fetch(f->q, f->replica_id >= 0, f->by_id ? STR_NULL : want->topic, place);
-	if (awaits_restore(f, place) && f->q->version > LAST_KAFKAJS_VERSION)
-		place->error = KAFKA_NOT_LEADER_OR_FOLLOWER;	/* which clients retry */
 	if (place->error == KAFKA_NONE && f->replica_id >= 0 && !is_replica(place, f->replica_id))
 		place->error = want->leader_epoch >= 0 ? KAFKA_UNKNOWN_LEADER_EPOCH :
 							 KAFKA_NOT_LEADER_OR_FOLLOWER; /* trap 57 */
@@ -536,15 +534,18 @@ static void expose_damage(struct fetch *f, struct fetch_got *g, const struct api
 		g->error = KAFKA_CORRUPT_MESSAGE;
 }
 
-/*
- * After an error in one partition, KafkaJS discards the whole response, and so reads none of its other topics. The end
- * is given as beyond the consumer's position, or it would believe that it has read all records.
- */
-static void withhold_records(const struct fetch_want *want, struct fetch_got *g)
+/* The request waits as for an idle partition. After an immediate error, clients would ask again without a pause. */
+static void withhold_records(const struct fetch *f, const struct fetch_want *want, struct fetch_got *g)
 {
 	g->is_withheld = true;
+	g->high_watermark = g->last_stable = g->log_start = -1;
+	/* After an error in one partition, KafkaJS discards the whole response, and reads none of its other topics. */
+	if (f->q->version > LAST_KAFKAJS_VERSION) {
+		g->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
+		return;
+	}
+	/* With an end at its position, the consumer would believe that it has read all records. */
 	g->high_watermark = g->last_stable = clamp(want->offset, 0, INT64_MAX - 1) + 1;
-	g->log_start = -1;
 }
 
 static void read_partition(struct fetch *f, uint32_t i, struct api_place *place)
@@ -570,7 +571,7 @@ static void read_partition(struct fetch *f, uint32_t i, struct api_place *place)
 	g->slot = want->slot = place->part.slot;
 	g->topic_id = place->topic.id;
 	if (awaits_restore(f, place)) {
-		withhold_records(want, g);
+		withhold_records(f, want, g);
 		return;
 	}
 	g->hides_fillers = f->replica_id < 0 && f->q->version >= FETCH_FIRST_BATCH_VERSION &&
