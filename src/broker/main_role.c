@@ -246,12 +246,15 @@ static void open_doors(struct runner *run)
 }
 
 /* A worker that ends alone: who comes from now on is for the others, or waits for the next one. When the whole
- * broker ends, clients are turned away instead. */
+ * broker ends, the supervisor has connections refused instead. */
 static void close_doors(struct child *r)
 {
-	if (strcmp(r->run.calls->name, "worker") != 0 || atomic_load(bell_word(r->run.env.bells, BELL_DRAINING)) != 0)
+	if (strcmp(r->run.calls->name, "worker") != 0)
 		return;
-	atomic_fetch_or(bell_word(r->run.env.bells, BELL_LEAVING), UINT64_C(1) << r->run.env.idx);
+	bool ends_alone = atomic_load(bell_word(r->run.env.bells, BELL_DRAINING)) == 0;
+
+	if (ends_alone)
+		atomic_fetch_or(bell_word(r->run.env.bells, BELL_LEAVING), UINT64_C(1) << r->run.env.idx);
 	for (int i = 0; i < r->h->n_listeners; i++)
 		loop_os_unwatch(r->loop, FD_LISTENER + i);
 }

@@ -20,6 +20,7 @@
 #include "broker/supervisor/keeper.h"
 #include "os/clock_os.h"
 #include "os/log_os.h"
+#include "os/net/net_os.h"
 #include "os/proc_os.h"
 #include "os/watchdog_os.h"
 
@@ -183,6 +184,13 @@ static void ring_all(struct keeper *k)
 	bell_flush(k->bells);
 }
 
+/* franz-go reports a connection that is accepted and then closed to its application, but retries a refused one. */
+static void refuse_clients(const struct keeper *k)
+{
+	for (int i = 0; i < k->h->n_listeners; i++)
+		net_os_stop_listening(FD_LISTENER + i);
+}
+
 static void act(struct keeper *k)
 {
 	/* A copy: a child that cannot be started changes the list. */
@@ -219,6 +227,7 @@ static void act(struct keeper *k)
 			proc_notify("READY=1");
 			break;
 		case SUPER_DRAIN:
+			refuse_clients(k);
 			atomic_store(bell_word(k->bells, BELL_DRAINING), 1);
 			super_term(&k->policy, now_ms());
 			act(k);

@@ -199,6 +199,14 @@ static bool may_begin(const struct conn *c, const uint8_t *frame, uint32_t len)
 	       c->reqs < PIPE_REQS && c->frame_bytes < PIPE_BYTES;
 }
 
+/* Whether a worker that ends may close it. KafkaJS takes a login that is cut off for a wrong password, and gives up. */
+static bool is_drained(const struct conn *c)
+{
+	if (c->first)
+		return false;
+	return !session_is_logging_in(&c->session) || worker_now_us(c->w) >= c->w->logins_until_us;
+}
+
 /* Whether the connection is not read before its current request is finished. */
 static bool is_occupied(const struct conn *c)
 {
@@ -330,7 +338,7 @@ static void req_done(struct req *q, struct reply *r, bool close)
 	}
 	while (c->first && c->first->done)
 		first_end(c);
-	if (c->w->draining && !c->first)
+	if (c->w->draining && is_drained(c))
 		conn_close(c);
 	else
 		resume(c);
@@ -673,7 +681,7 @@ void conn_resume_all(struct worker *w)
 
 void conn_drain(struct conn *c)
 {
-	if (!c->first)
+	if (is_drained(c))
 		conn_close(c);
 }
 

@@ -237,6 +237,11 @@ bool session_open(struct conn *c)
 	return true;
 }
 
+bool session_is_logging_in(const struct session *s)
+{
+	return !s->logged_in && s->deadline_us != 0;
+}
+
 void session_check_all(struct worker *w)
 {
 	uint64_t now = worker_now_us(w);
@@ -248,7 +253,7 @@ void session_check_all(struct worker *w)
 		return;
 	w->login_check_us = now + 1000000;
 	for (struct conn *c = w->conns; c; c = c->next)
-		if (!c->session.logged_in && c->session.deadline_us != 0 && now > c->session.deadline_us)
+		if (session_is_logging_in(&c->session) && now > c->session.deadline_us)
 			conn_abort(c);
 }
 

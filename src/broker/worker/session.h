@@ -47,6 +47,8 @@ struct session {
 /* For a connection that was just adopted. False: it must be closed. */
 bool session_open(struct conn *c);
 void session_release(struct session *s);
+/* Whether it needs a SASL login, and has not completed one yet. */
+bool session_is_logging_in(const struct session *s);
 /* SESSION-1. False: the connection must be closed. */
 bool session_permits(struct req *q);
 /* Loads changed users and keys (SESSION-2), and closes connections that take too long to log in. */

@@ -22,6 +22,7 @@
 #define MANY_WAITS 1000		/* partitions; the check is a second rarer for each so many */
 #define IDLE_TICKS 20			/* looks for idle connections every two seconds */
 #define LEADER_SELECTOR "org.apache.kafka.common.replica.LeaderSelector"
+#define DRAIN_LOGINS_US 3000000		/* for the logins that are under way when the worker begins to end */
 #define DRAIN_US 10000000		/* then what is still open is cut */
 #define METADATA_HOLD_US 10000000	/* then a client, and `moldau health`, learns that there is no broker */
 #define FETCH_MAX ((int64_t)1 << 30)	/* a frame is below 2 GiB, with one batch over it and what stands between */
@@ -143,6 +144,14 @@ static void drain_cut(struct worker *w)
 		net->calls->abort(c->nc);
 }
 
+static void drain_late_logins(struct worker *w)
+{
+	for (struct conn *c = w->conns, *next; c; c = next) {
+		next = c->next;
+		conn_drain(c);
+	}
+}
+
 static void on_tick(struct loop_timer *t)
 {
 	struct worker *w = t->user;
@@ -161,6 +170,8 @@ static void on_tick(struct loop_timer *t)
 		conn_close_idle(w);
 		conn_count_queued(w);
 	}
+	if (w->draining)
+		drain_late_logins(w);
 	if (w->draining && worker_now_us(w) >= w->drain_until_us)
 		drain_cut(w);
 	w->env->loop->calls->timer_set(w->env->loop, t, TICK_US);
@@ -222,6 +233,7 @@ void worker_drain(struct role_env *env)
 		return;
 	w->draining = true;
 	w->drain_until_us = worker_now_us(w) + DRAIN_US;
+	w->logins_until_us = worker_now_us(w) + DRAIN_LOGINS_US;
 	for (struct conn *c = w->conns, *next; c; c = next) {
 		next = c->next;
 		if (c->first && c->first->api->key == API_KEY_FETCH && c->first->timer.at != 0)

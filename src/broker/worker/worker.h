@@ -104,7 +104,7 @@ struct worker {
 	bool holds_metadata;		/* conn.h, C8 */
 	uint64_t no_broker_since_us;	/* since when the image has no live broker; 0: it has one */
 	enum pacing behind;		/* BELL_BEHIND as last seen */
-	uint64_t drain_until_us;
+	uint64_t drain_until_us, logins_until_us;
 	uint64_t list_bytes;		/* of batches that ListOffsets has in memory */
 	uint64_t conversion_bytes;	/* of batches that fetch_convert.c has in memory */
 	uint64_t list_until_us;		/* so long ListOffsets may go on in this turn; 0: none has begun */

@@ -161,6 +161,11 @@ void net_os_accept(struct loop_os *loop, int listen_fd, void (*on_accept)(void *
 	loop_os_watch(loop, listen_fd, acceptable, a);
 }
 
+void net_os_stop_listening(int listen_fd)
+{
+	shutdown(listen_fd, SHUT_RD);
+}
+
 int net_os_listen(const char *address, char *ret_why, size_t cap)
 {
 	struct sockaddr_storage a;

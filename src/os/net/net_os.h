@@ -39,6 +39,8 @@ void net_os_accept(struct loop_os *loop, int listen_fd, void (*on_accept)(void *
 /* A listening socket: "host:port" or "unix:/path" (an old socket file is replaced). < 0: an enum
  * err; ret_why gets words for the user. */
 int net_os_listen(const char *address, char *ret_why, size_t cap);
+/* New connections are refused from now on, although other processes have the socket too. */
+void net_os_stop_listening(int listen_fd);
 /* Where it listens; 0: on no port. */
 uint16_t net_os_port(int fd);
 /* The name by which others know this machine: the full one where hosts or DNS have it. May wait for DNS. */

@@ -3,6 +3,7 @@ import base64
 import http.server
 import json
 import os
+import socket
 import ssl
 import struct
 import threading
@@ -13,7 +14,7 @@ import kafka
 import pytest
 
 import secured
-from cluster import free_port, wait_for
+from cluster import Late, free_port, wait_for
 from secured import CLUSTER_ARN, Issuer, base64url, bearer, iam_token, round_trip, write_private
 
 FAILED, UNSUPPORTED_MECHANISM, ILLEGAL_STATE, TOPIC_DENIED = 58, 33, 34, 29
@@ -87,6 +88,24 @@ def test_deleting_a_user_closes_its_connections(cluster):
     with cluster.connect("SCRAM").login("leaver", "secret") as c:
         cluster.moldau("users", "delete", "leaver")
         assert c.socket.recv(1) == b""
+
+
+def test_a_broker_that_stops_refuses_connections_and_completes_the_logins_under_way(cluster):
+    broker, (host, port) = cluster.brokers[1], cluster.address("ADMIN").rsplit(":", 1)
+    with cluster.connect("ADMIN") as late, cluster.connect("ADMIN").login("admin", "admin-secret") as idle:
+        assert late.call("SaslHandshake", 1, mechanism="PLAIN")["error_code"] == 0
+        began = time.monotonic()
+        broker.process.terminate()
+        assert idle.socket.recv(1) == b""
+        with pytest.raises(ConnectionRefusedError):
+            socket.create_connection((host, int(port)))
+        response = late.call("SaslAuthenticate", 2, auth_bytes=b"\0admin\0admin-secret")
+        seconds = time.monotonic() - began
+    assert broker.process.wait(60) == 0
+    cluster.start()
+    if response is None and seconds > 3:
+        raise Late("the time for logins was over")
+    assert response["error_code"] == 0
 
 
 def test_requests_out_of_order(cluster):
