@@ -260,6 +260,8 @@ static enum fate pick_fate(struct sim_store *s, const struct store_op *op)
 
 	if (f->down)
 		return happens(s, 300000) ? FATE_SILENT : FATE_ERROR;
+	if (op->action == STORE_PUT && f->refuses_put && f->refuses_put(op->key))
+		return FATE_ERROR;
 	if (happens(s, f->error_ppm))
 		return FATE_ERROR;
 	if (happens(s, f->silent_ppm))

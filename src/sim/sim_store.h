@@ -22,6 +22,7 @@ struct sim_store_faults {		/* chances in ppm for each request */
 	uint32_t wrong_bytes_ppm;		/* a get succeeds with a flipped bit */
 	uint32_t short_list_ppm;		/* a list returns fewer keys than it could */
 	const char *unlisted;			/* lists omit what is put meanwhile with this in its key; or NULL */
+	bool (*refuses_put)(const char *key);	/* or NULL */
 	bool down;				/* an outage: every request fails or times out */
 };
 

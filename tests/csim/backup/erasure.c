@@ -5,6 +5,7 @@
 
 static struct {
 	struct uuid kept_id, restored_id;
+	uint64_t refused_until_us;
 	uint32_t names_sent;
 	bool has_successor_point;
 } erasure;
@@ -34,6 +35,17 @@ static bool is_point_of_restored_topic(const struct sim_object *object)
 
 	arena_release(&arena);
 	return has_records;
+}
+
+/* Otherwise the restored topic's first point would always come before the operator's commands. */
+static bool refuses_restored_topic(const char *text)
+{
+	struct uuid backup_id;
+	struct tier_key key;
+
+	if (world.sim.now_us >= erasure.refused_until_us || !tier_key_parse_cluster(text, &backup_id))
+		return false;
+	return backup_key_parse(&backup_id, str_of(text), &key) && uuid_eq(&key.topic_id, &erasure.restored_id);
 }
 
 static bool has_object(bool (*matches)(const struct sim_object *object))
@@ -91,6 +103,8 @@ void erasure_run(void)
 	erasure.kept_id = meta_topic(world.meta, STR(KEPT_TOPIC))->id;
 	erasure.restored_id = meta_topic(world.meta, STR(USED_TOPIC))->id;
 	bucket.on_delete = on_delete;
+	bucket.faults.refuses_put = refuses_restored_topic;
+	erasure.refused_until_us = world.sim.now_us + random_between(0, 30 * SECONDS);
 	if (one_in(2))
 		take_back_cause_fault();
 	delete_kept_topic();
