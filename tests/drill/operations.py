@@ -156,6 +156,14 @@ def grow_volumes(drill):
 
 
 @operation(MANAGED, Effect.MOVES)
+def monitoring(drill):
+    """Turn open monitoring and the volumes' auto-scaling on"""
+    drill.begin()
+    moldau("clusters", "set-monitoring", "shop", "on")
+    moldau("clusters", "set-autoscaling", "shop", 2000)
+
+
+@operation(MANAGED, Effect.MOVES)
 def broker_type(drill):
     """Change the brokers' type"""
     drill.begin()
