@@ -13,7 +13,7 @@
 
 #define ACKNOWLEDGEMENTS_MAX 256	/* of one request: more than the locks of a partition */
 #define LOST_RESPONSES_MAX 3		/* in a row with one record; each counts as a delivery */
-#define DELIVERY_TIMEOUT_US ((world.limits_volumes ? 40 : 20) * SECONDS)	/* in the last phase */
+#define DELIVERY_TIMEOUT_US (20 * SECONDS)	/* in the last phase, without progress */
 #define REJECTED_EVERY 7		/* offsets that are poison */
 #define RELEASED_EVERY 101
 
@@ -365,8 +365,11 @@ const char *share_unfinished(void)
 			snprintf(what, sizeof what, "the share group acknowledges nothing of %s", p->name);
 			return what;
 		}
+		int64_t checked = l->checked;
 		int64_t offset = world.phase == PHASE_FINAL_READ ? first_unfinished(p, l) : -1;
 
+		if (world.limits_volumes && l->checked > checked)
+			world.progress_us = world.sim.now_us;
 		if (offset < 0)
 			continue;
 		static const char *const texts[] = {
@@ -377,7 +380,7 @@ const char *share_unfinished(void)
 		enum delivery delivery = state_of(l, offset)->delivery;
 
 		snprintf(what, sizeof what, "offset %lld of %s is %s", (long long)offset, p->name, texts[delivery]);
-		if (world.sim.now_us - world.phase_since_us > DELIVERY_TIMEOUT_US)
+		if (world.sim.now_us - world.progress_us > DELIVERY_TIMEOUT_US)
 			violation(delivery == FINISHED ? "LETTER-KEPT" : "SHARE-ALL", "%s", what);
 		return what;
 	}

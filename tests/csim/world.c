@@ -312,7 +312,7 @@ static uint64_t find_last_gain_us(void)
 static void check_progress(struct sim_event *e)
 {
 	static const char *const names[] = { "setup", "outage", "faults", "recovery", "final read" };
-	uint64_t timeout_us = phase_timeout_us(), since_us = max(world.phase_since_us, find_last_gain_us());
+	uint64_t timeout_us = phase_timeout_us(), since_us = max(world.progress_us, find_last_gain_us());
 	const char *what = phase_waits_for(), *unexplained = blindness_check();
 
 	what = what || world.phase != PHASE_OUTAGE ? what : unexplained;
@@ -331,7 +331,7 @@ static void check_progress(struct sim_event *e)
 	if (world.phase == PHASE_OUTAGE)
 		(trial != TRIAL_NONE ? trial_stop : outage_stop)();
 	world.phase += world.phase == PHASE_SETUP && !world.has_outage ? 2 : 1;
-	world.phase_since_us = world.sim.now_us;
+	world.phase_since_us = world.progress_us = world.sim.now_us;
 	trace("world", "phase: %s", names[world.phase]);
 	tiers_on_phase();
 	backups_on_phase();

@@ -291,6 +291,7 @@ struct world {
 	uint32_t n_hosts, n_machines;
 	enum phase phase;
 	uint64_t phase_since_us;
+	uint64_t progress_us;		/* when the phase began, or a backlog on limited volumes last shrank */
 	struct quorum_node nodes[NODES_MAX];
 	struct meta *meta;		/* the metadata that the quorum has committed */
 	struct broker brokers[BROKERS_MAX];

@@ -354,7 +354,7 @@ static void extend_deadline_for_backlog(void)
 	int64_t backlog = tiers_backlog();
 
 	if (backlog < tiers.least_backlog)
-		world.phase_since_us = world.sim.now_us;
+		world.phase_since_us = world.progress_us = world.sim.now_us;
 	if (backlog > 0 && (tiers.least_backlog == 0 || backlog < tiers.least_backlog))
 		tiers.least_backlog = backlog;
 	else if (backlog == 0 && tiers.least_backlog > 0)
@@ -378,7 +378,7 @@ const char *tiers_unfinished(void)
 		return NULL;
 	if (!tiers.expiring) {
 		trace("world", "all records of tiered topics expire");
-		world.phase_since_us = world.sim.now_us;
+		world.phase_since_us = world.progress_us = world.sim.now_us;
 		for (struct topic *t = world.topics; t < world.topics + world.n_topics; t++)
 			t->retention_ms = t->tiered ? 0 : t->retention_ms;
 	}
