@@ -85,9 +85,22 @@ static void load_last_footer(struct tier_job *job)
 	tier_job_load_last_footer(job, &u->last_footer, &u->object.previous, put_object);
 }
 
+/*
+ * A broker that is cut off from the quorum cannot commit an upload, and does not learn that the topic was deleted. Once
+ * the others have purged that topic, nobody would delete its objects.
+ */
+static bool is_cut_off(const struct tier *t)
+{
+	uint64_t lease_ms = atomic_load(bell_word(t->env->bells, BELL_LEASE_MS));
+
+	return lease_ms != 0 && lease_ms <= tier_now_us(t) / 1000;
+}
+
 static void load_manifest(struct tier_job *job)
 {
-	if (meta_tier_has_segments(&job->node))
+	if (is_cut_off(job->t))
+		tier_job_done(job);
+	else if (meta_tier_has_segments(&job->node))
 		tier_job_load_own_manifest(job, &((struct upload *)job)->current, load_last_footer);
 	else
 		put_object(job);
@@ -122,7 +135,7 @@ bool tier_start_upload(const struct tier_look *l)
 {
 	const struct part_tail *tail = tier_uploadable_tail(l);
 
-	if (!tail || tier_look_has_gap(l))
+	if (!tail || tier_look_has_gap(l) || is_cut_off(l->t))
 		return false;
 	struct tier_object_job *o = (struct tier_object_job *)tier_look_new_job(l, &l->p->work, &upload_job);
 
