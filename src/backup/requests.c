@@ -238,10 +238,14 @@ bool restore_compare_group(struct backup_source *s, const struct backup_offset *
 
 	mem_free(topic.partition_indexes);
 	for (size_t i = 0; ok && i < n; i++) {
-		/* A consumer that has outlived the deletion commits its own offset, so any offset will do. */
-		if (find_fetched_offset(&response, v[i].partition) >= 0 || v[i].offset < 0)
+		int64_t offset = find_fetched_offset(&response, v[i].partition);
+		bool is_beyond_end = offset > v[i].source->partitions[v[i].partition].end;
+
+		/* A running consumer commits its own offset. One beyond the end would skip new records. */
+		if (offset == v[i].offset || (offset >= 0 && !is_beyond_end))
 			continue;
-		ok = backup_fail(s, HINT_AGAIN, "group %.300s has not kept the offsets that it was given", v->group);
+		ok = backup_fail(s, HINT_AGAIN, "group %.300s has not kept the offsets that it was given%s", v->group,
+				 is_beyond_end ? "; stop its consumers" : "");
 		s->failure = FAILURE_TRANSIENT;
 	}
 	return ok;

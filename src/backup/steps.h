@@ -64,7 +64,7 @@ bool restore_describe(struct backup_source *s, bool is_current, struct describe_
 bool restore_send_step(struct backup_source *s, const struct restore_backup_request *request);
 /* The offsets of one group, each with its source. name: of their only topic in the cluster; null: as in the backup. */
 bool restore_commit_group(struct backup_source *s, const struct backup_offset *v, size_t n, struct str name);
-/* Fails unless the consumer group has an offset in each of these partitions, which are of one topic. */
+/* Fails unless the consumer group has these offsets, which are of one topic, or others within the restored records. */
 bool restore_compare_group(struct backup_source *s, const struct backup_offset *v, size_t n, struct str name);
 
 /* ---- access.c ---- */

@@ -3,6 +3,7 @@
 import subprocess
 import sys
 
+import pytest
 from authorization_table import batch
 from client_bugs import CRASHING_VERSION, environment_with
 from cluster import wait_for
@@ -61,6 +62,12 @@ def fetch_position(connection):
     return response["topics"][0]["partitions"][0]["committed_offset"]
 
 
+def is_position_stable(connection):
+    topics = [{"name": "orders", "partition_indexes": [0]}]
+    response = connection.call("OffsetFetch", 7, group_id="app", topics=topics, require_stable=True)
+    return response["topics"][0]["partitions"][0]["error_code"] == 0
+
+
 def fetch_orders(cluster, version):
     topics = [{"topic": "orders", "partitions": [{"partition": 0, "fetch_offset": 2, "partition_max_bytes": 1000}]}]
     with Connection(cluster.bootstrap) as connection:
@@ -103,7 +110,8 @@ def test_groups_read_their_other_topics_while_one_is_downloaded(tiered):
     assert seen == {"app": [b"paid", b"bad payload"], "newcomer": [b"paid", b"payload", b"payload", b"bad payload"]}
 
 
-def test_a_consumer_that_keeps_committing_does_not_hold_up_the_restore_of_its_deleted_topic(tiered):
+@pytest.mark.parametrize(("own_offset", "expected"), [(3, 3), (4, 2)], ids=["within", "beyond"])
+def test_a_commit_during_the_download_stands_unless_it_would_skip_records(tiered, own_offset, expected):
     cluster, _, _ = with_bad_record(tiered)
     committed(cluster, "orders", 2)
     cluster.moldau("topics", "delete", "orders")
@@ -115,16 +123,11 @@ def test_a_consumer_that_keeps_committing_does_not_hold_up_the_restore_of_its_de
     wait_downloading(cluster, "orders")
     with Connection(cluster.bootstrap) as consumer:
         wait_for("the restored position", lambda: fetch_position(consumer) == 2, 60)
-        assert commit_as_no_member(consumer, 3) == 0
+        wait_for("the restore has checked it", lambda: is_position_stable(consumer), 60)
+        assert commit_as_no_member(consumer, own_offset) == 0
         put_back(hidden)
-
-        def is_done():
-            assert commit_as_no_member(consumer, 3) == 0
-            restore, = as_json(cluster, "backup", "restores")
-            assert "has not kept" not in (restore["error"] or "")
-            return restore["state"] == "done"
-
-        wait_for("the restore is done", is_done, 90)
+        wait_done(cluster)
+        assert fetch_position(consumer) == expected
 
 
 def test_the_preview_names_the_clients_and_health_those_that_do_not_recover(tiered):
