@@ -79,6 +79,7 @@ class Application:
         self.newest = {}            # {(topic, partition): the highest number that was acknowledged or received}
         self.received_at = {}       # by number
         self.deliveries = set()     # (number, offset)
+        self.repeated = []          # the records that it has got again in this operation
         self.positions = {}         # {(topic, partition): the highest offset}
         self.counts, self.errors = collections.Counter(), []
 
@@ -95,6 +96,7 @@ class Application:
         key = record.topic, record.partition
         if (record.number, offset) in self.deliveries:
             self.counts["doubled"] += 1
+            self.repeated.append(record)
         elif self.kind not in ("share", "channel"):
             self.counts["out_of_order"] += offset < self.positions.get(key, -1)
             self.positions[key] = offset

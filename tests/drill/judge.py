@@ -20,6 +20,7 @@ class Effect(enum.Enum):
     REPLACEMENT = "ORDERS is replaced under its running clients"
 
 
+COMMITTED_AFTER_S = 90     # Streams commits every 30 s, and the other consumers more often.
 # The errors that these clients show when a broker stops. docs/clients.md explains each.
 ERRORS_OF_CLIENTS = {
     "franz-go consumer": "broker closed the connection immediately after",
@@ -86,6 +87,27 @@ def count_disorder(logs, records, first_number):
     return counts
 
 
+def find_replays(app, effect, began_at):
+    """A member that joins again may repeat records, but none that it committed long before the operation."""
+    is_orders_excused = effect in (Effect.REWIND, Effect.REPLACEMENT)
+    old = [record for record in app.repeated if app.received_at[record.number] < began_at - COMMITTED_AFTER_S
+           and not (is_orders_excused and record.topic == ORDERS)]
+    return [f"{app.name} has lost its commits, and got {len(old)} old records again"] if old else []
+
+
+def find_idempotent_disorder(logs, records, topics):
+    """In all records of these topics, since a retry may arrive operations later."""
+    of_topics = [log for log in logs if log and records[log[0]].topic in topics]
+    return [f"{producer.name} is idempotent, but the log has {dict(counts)}"
+            for producer, counts in count_disorder(of_topics, records, 0).items() if producer.is_idempotent]
+
+
+def find_phantoms(app, missing):
+    """missing: records that are in no log. A consumer's default is to get aborted records too."""
+    phantoms = [r for r in missing if r.number in app.received_at and r.producer.kind != "transactions"]
+    return [f"{app.name} has got {len(phantoms)} records that the topic lacks"] if phantoms else []
+
+
 def wait_for_all(find_late, seconds=TIMEOUT_S):
     """Until find_late() returns no application. A long wait says for whom."""
     deadline = time.monotonic() + seconds
@@ -103,6 +125,7 @@ class Judge:
         self.judged = 0         # the number of the first record that is not judged yet
         self.gone = set()       # the numbers of records that need not be in the topics
         self.ends = {}          # {(topic, partition): offset}, as last read
+        self.intact_topics = set(TOPICS)    # those that were never replaced under their producers
         self.began_at = time.monotonic()
         self.forget_operation()
 
@@ -237,6 +260,16 @@ class Judge:
         row.longest_wait_s = round(max([0, *(end - max(start, since) for start, end in spans)]), 3)
         return row
 
+    def check_history(self, effect, logs, missing):
+        """The faults that find_faults() excuses for no application."""
+        if effect in (Effect.REWIND, Effect.REPLACEMENT):
+            self.intact_topics.discard(ORDERS)
+        self.faults += find_idempotent_disorder(logs, self.apps.records, self.intact_topics)
+        with self.apps.lock:
+            for app in self.apps.all():
+                self.faults += find_replays(app, effect, self.began_at) + find_phantoms(app, missing)
+                app.repeated.clear()
+
     def finish(self, effect):
         """Waits until all applications go on. Returns their rows, and the faults."""
         self.restart(self.find_stuck())
@@ -255,8 +288,9 @@ class Judge:
         wait_for_all(find_waiting)
         self.faults += [f"{app.name} has skipped records" for app in find_waiting()]
         self.apps.stop(self.newcomers)
-        lost = [r for r in self.apps.records[:end]
-                if r.acknowledged_at and r.number not in present and r.number not in self.gone]
+        missing = [r for r in self.apps.records[:end] if r.number not in present and r.number not in self.gone]
+        self.check_history(effect, logs, missing)
+        lost = [record for record in missing if record.acknowledged_at]
         self.gone.update(record.number for record in lost)
         if effect is Effect.REPLACEMENT and lost:
             self.faults.append(f"{len(lost)} records are lost that the operation was not to remove")

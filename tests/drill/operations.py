@@ -104,7 +104,7 @@ def other_setting(drill):
     drill.begin().change_setting("group.max.session.timeout.ms", 1_700_000)
 
 
-@operation(HOSTS, Effect.FAILURE)
+@operation(HOSTS, Effect.NONE)
 def lock_out(drill):
     """Apply a setting that would lock the clients out"""
     site, name = drill.begin(), "listener.name.clients.sasl.enabled.mechanisms"
