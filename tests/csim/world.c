@@ -290,21 +290,24 @@ static uint64_t phase_timeout_us(void)
 /* On a limited volume a copy takes only what the producers leave. It has its time for as long as it gains on them. */
 static uint64_t find_last_gain_us(void)
 {
-	static int64_t least_lag[BROKERS_MAX][PARTITIONS_MAX];
 	static uint64_t gained_us;
 
 	if (!world.limits_volumes || world.phase != PHASE_RECOVERY)
 		return 0;
+	/* A replica that begins again and again would gain for ever. */
+	if (world.sim.now_us - world.phase_since_us > 10 * PHASE_TIMEOUT_US)
+		return 0;
 	for (uint32_t b = 0; b < world.n_brokers; b++)
 		for (uint32_t i = 0; i < world.n_partitions; i++) {
-			int64_t lag = world.partitions[i].committed - world.brokers[b].replicas[i].view.end;
+			struct replica *r = &world.brokers[b].replicas[i];
+			int64_t lag = world.partitions[i].committed - r->seen_end;
 
-			if (!world.brokers[b].replicas[i].online || lag <= 0)
+			if (r->seen_end == 0 || lag <= 0)
 				continue;
-			if (lag < least_lag[b][i])
+			if (lag < r->least_lag)
 				gained_us = world.sim.now_us;
-			if (lag < least_lag[b][i] || least_lag[b][i] == 0)
-				least_lag[b][i] = lag;
+			if (lag < r->least_lag || r->least_lag == 0)
+				r->least_lag = lag;
 		}
 	return gained_us;
 }
