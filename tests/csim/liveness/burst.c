@@ -37,6 +37,15 @@ const struct meta_part *burst_partition(void)
 	return t && t->parts_n > 0 && t->parts[0].version >= 0 ? &t->parts[0] : NULL;
 }
 
+int64_t burst_log_end(const struct broker *b)
+{
+	const struct meta_topic *t = meta_topic(world.meta, STR(TOPIC));
+	uint32_t slot = t && b->table ? part_slot_find(b->table, &t->id, 0) : PART_SLOT_NONE;
+	struct part_view v;
+
+	return slot != PART_SLOT_NONE && part_view(b->table, slot, &t->id, 0, &v) == OK ? v.end : 0;
+}
+
 static void pause_a_little(void *ctx, int err, const void *response)
 {
 	struct loop *loop = &world.clients[1].host->loop;

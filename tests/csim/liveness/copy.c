@@ -3,10 +3,15 @@
 
 #define RECORD_BYTES 1500		/* about 30 KB a second; the least budget is 8 KiB, the slowest volume 100 KB */
 #define DOWNTIME_US (2 * SECONDS)
-#define COPY_US (18 * SECONDS)
+#define COPY_US (18 * SECONDS)		/* until then, smaller copies may go first */
+#define STEP_US (6 * SECONDS)
+#define STEP_GAIN 16			/* records: half of the least budget */
 
 static struct {
 	uint64_t returned_us;		/* 0: no follower has been killed yet */
+	uint64_t judged_us;
+	const struct broker *follower;
+	int64_t lag;			/* at that time */
 	bool has_ended;
 } copy;
 
@@ -22,6 +27,22 @@ static void kill_follower(const struct meta_part *part)
 
 	broker_kill(&world.brokers[id - 1], 0, DOWNTIME_US);
 	copy.returned_us = world.sim.now_us + DOWNTIME_US;
+	copy.judged_us = copy.returned_us;
+	copy.follower = &world.brokers[id - 1];
+}
+
+static void demand_gain(const struct meta_part *part)
+{
+	if (!part || part->leader < 0 || world.sim.now_us < copy.judged_us + STEP_US)
+		return;
+	int64_t lag = burst_log_end(&world.brokers[part->leader - 1]) - burst_log_end(copy.follower);
+
+	trace("trial", "the follower lacks %lld records", (long long)lag);
+	if (world.sim.now_us >= copy.returned_us + COPY_US && lag > copy.lag - STEP_GAIN)
+		violation("COPY-ENDS", "a follower lacks %lld records, and lacked %lld", (long long)lag,
+			  (long long)copy.lag);
+	copy.lag = lag;
+	copy.judged_us = world.progress_us = world.sim.now_us;
 }
 
 const char *copy_trial_unfinished(void)
@@ -37,7 +58,7 @@ const char *copy_trial_unfinished(void)
 		return "the follower's absence";
 	copy.has_ended = is_in_sync;
 	/* A slow disk stays outside the ISRs on purpose. The limit of the phase still holds for it. */
-	if (!is_in_sync && !world.had_slow_disk && world.sim.now_us > copy.returned_us + COPY_US)
-		violation("COPY-ENDS", "a follower has not caught up in %d s", (int)(COPY_US / SECONDS));
+	if (!is_in_sync && !world.had_slow_disk)
+		demand_gain(part);
 	return "a copy";
 }

@@ -84,6 +84,8 @@ const char *copy_trial_unfinished(void);
 
 /* NULL: its topic does not exist. */
 const struct meta_part *burst_partition(void);
+/* The log end of that partition on a broker; 0: the replica is not online. */
+int64_t burst_log_end(const struct broker *b);
 /* Creates a topic, writes a few records, deletes it, and so on until burst_end(). */
 void burst_start_recreating(void);
 /* Creates a topic, and writes so many batches of one record to it. */
