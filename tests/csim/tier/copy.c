@@ -32,8 +32,7 @@ static struct {
 	struct result *result;
 	bool is_this_process;
 	uint64_t renewed_us;		/* when the first cluster had stored two more claims; 0: it has not */
-	uint32_t claims;		/* the first may be one that the copy's quorum has decided on too */
-	char newest_claim[STORE_KEY_BYTES];
+	uint64_t counter;		/* of the quorum's claim when it was copied */
 	struct change next;
 	struct sim_event finish, replay;
 } copy;
@@ -45,16 +44,25 @@ bool copy_is_this_process(void)
 
 /* ---- the first cluster ---- */
 
+/* The copy's quorum may have decided on the next claim too, and late puts bring older ones back. */
+static bool is_unknown_claim(const char *key)
+{
+	struct uuid cluster_id;
+	struct tier_name claim;
+
+	if (!tier_key_parse_cluster(key, &cluster_id) || !tier_claim_parse(&cluster_id, str_of(key), &claim))
+		return false;
+	return claim.version > copy.counter + 1;
+}
+
 void copy_note_change(const char *key, const void *bytes, uint64_t len)
 {
 	struct change change = { world.sim.now_us, len, !bytes, "" };
 
 	if (copy.pid <= 0)
 		return;
-	if (bytes && strstr(key, ".claim") && strcmp(key, copy.newest_claim) > 0) {
-		memcpy(copy.newest_claim, key, strlen(key) + 1);
-		copy.renewed_us = ++copy.claims == 2 ? world.sim.now_us : copy.renewed_us;
-	}
+	if (bytes && copy.renewed_us == 0 && is_unknown_claim(key))
+		copy.renewed_us = world.sim.now_us;
 	memcpy(change.key, key, strlen(key) + 1);
 	must(fwrite(&change, sizeof change, 1, copy.changes) == 1);
 	must(len == 0 || fwrite(bytes, len, 1, copy.changes) == 1);
@@ -152,6 +160,7 @@ void copy_start(void)
 
 	if (meta_tier_owner(world.meta)->claim.counter == 0 || backups.has_struck) /* there is no first owner yet */
 		return;
+	copy.counter = meta_tier_owner(world.meta)->claim.counter;
 	copy.changes = tmpfile();
 	copy.result = mmap(NULL, sizeof *copy.result, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	must(copy.changes && copy.result != MAP_FAILED && pipe(pipe_ends) == 0);
