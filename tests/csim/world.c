@@ -24,6 +24,8 @@
 #define VOLUMES_END_SEED 3000000
 #define DISK_PROBATION_US (30 * SECONDS)	/* of good samples, before a slow disk counts as recovered */
 #define PHASE_TIMEOUT_US (25 * SECONDS)	/* more than a downtime and a TCP timeout, less than a request timeout */
+#define LOAD_US (20 * SECONDS)		/* over which a volume's load is measured */
+#define LOAD_PERCENT_MAX 80		/* of its rate, which records can get */
 #define PROGRESS_US (100 * MS)
 
 struct world world;
@@ -312,6 +314,32 @@ static uint64_t find_last_gain_us(void)
 	return gained_us;
 }
 
+/* A volume that cannot carry its broker's records rightly stays outside the ISRs, until it gets a higher rate. */
+static void replace_small_volumes(void)
+{
+	static uint64_t counted_us, appended[BROKERS_MAX];
+
+	if (!world.limits_volumes || world.phase != PHASE_RECOVERY || world.sim.now_us < counted_us + LOAD_US)
+		return;
+	for (uint32_t i = 0; i < world.n_brokers; i++) {
+		struct broker *b = &world.brokers[i];
+		uint64_t *rate = &sim_fs_faults(b->fs)->bytes_per_s;
+		struct part_counts counts = { 0 };
+
+		if (b->table)
+			part_counts(b->table, &counts);
+		uint64_t carried = *rate * (LOAD_US / SECONDS) * LOAD_PERCENT_MAX / 100;
+
+		if (carried > 0 && appended[i] > 0 && counts.append_bytes > appended[i] + carried) {
+			trace("operator", "doubles the rate of the volume of %s", b->name);
+			*rate *= 2;
+			world.progress_us = world.sim.now_us;
+		}
+		appended[i] = counts.append_bytes;
+	}
+	counted_us = world.sim.now_us;
+}
+
 static void check_progress(struct sim_event *e)
 {
 	static const char *const names[] = { "setup", "outage", "faults", "recovery", "final read" };
@@ -320,6 +348,7 @@ static void check_progress(struct sim_event *e)
 
 	what = what || world.phase != PHASE_OUTAGE ? what : unexplained;
 	sim_at(&world.sim, e, PROGRESS_US);
+	replace_small_volumes();
 	if (what && world.sim.now_us - since_us > timeout_us)
 		violation("RECOVERS", "%d s into the %s phase: %s", (int)(timeout_us / SECONDS), names[world.phase],
 			  what);
