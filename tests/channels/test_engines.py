@@ -15,8 +15,6 @@ from topic_traffic import Transactions, check_once, numbered, produce
 
 from cluster import wait_for
 from tiered.conftest import tiered  # noqa: F401
-from tiered.test_backup import FAST, wait_backed_up
-from tiered.test_restore_points import now
 
 # ruff: noqa: F811
 
@@ -180,6 +178,18 @@ def test_a_table_of_format_3_keeps_receiving_rows_that_keep_their_ids(warehouse,
     assert [problem["code"] for problem in channel.status()["problems"]] == ["dead_letters"]
 
 
+def make_restore_point(cluster):
+    """Returns a time whose point has all that was written."""
+    def find_complete_ms():
+        report = cluster.moldau("restore", "--dry-run", "--set", f"rsm.config.storage.root={cluster.store}",
+                                "--output", "json", check=False).stdout
+        return json.loads(report or "{}").get("complete_ms") or 0
+
+    written_ms = time.time() * 1000
+    wait_for("a backup of all", lambda: find_complete_ms() > written_ms + 500, 120)
+    return str(time.time_ns() // 10**6)
+
+
 def check_view(warehouse, name, numbers, cases):
     """`cases` names for an engine the row of the manual's table that has its expression for the key."""
     for engine, sql in ("Spark", warehouse.spark), ("Trino", warehouse.trino):
@@ -204,7 +214,7 @@ def test_the_manuals_view_is_right_after_a_takeover_and_a_take_back(warehouse, t
         produce(cluster.bootstrap, name, [{"key": str(key), "value": n and json.dumps({"ID": key, "n": n})}
                                           for key, n in changes])
 
-    table, cluster = f"db.{name}", tiered(settings=FAST)
+    table, cluster = f"db.{name}", tiered(settings={"backup.interval.ms": 400})
     warehouse.trino("CREATE SCHEMA IF NOT EXISTS db")
     warehouse.trino(f"CREATE TABLE {table} (ID bigint NOT NULL, n bigint)")
     warehouse.trino(f"INSERT INTO {table} VALUES (1, 10), (2, 20), (3, 30), (4, 40)")
@@ -214,8 +224,7 @@ def test_the_manuals_view_is_right_after_a_takeover_and_a_take_back(warehouse, t
         "value.converter": "schema", "value.schema.file": tmp_path / "s.json"})
     change((1, 11), (2, None))
     channel.wait_rows(2, 120)
-    wait_backed_up(cluster)
-    point = now()
+    point = make_restore_point(cluster)
     change((3, None), (5, 50), (1, 12), (4, 41))
     channel.wait_rows(6, 120)
     cluster.moldau("topics", "restore", name, "--at", point, "--yes")
