@@ -33,7 +33,7 @@ struct runner {
 /* Marks, or a missing note, may be all that tells of a restore or a new topic. A commit would wipe that out. */
 static bool must_check_history(const struct channel *ch, const struct group_view *group)
 {
-	if (!group->is_readable || mutant(OVERWRITES_MARKS))
+	if (!group->is_readable)
 		return false;
 	if (group->marks == 0 && strcmp(group->series, ch->base.series) == 0)
 		return false;

@@ -9,7 +9,6 @@
 #include <stdio.h>
 
 #include "base/minmax.h"
-#include "base/mutant.h"
 #include "base/strings.h"
 #include "channel/resume/plan.h"
 #include "wire/outcome.h"
@@ -88,7 +87,7 @@ static int find_aborted(struct channel *ch, const struct plan *plan, json_t *off
 	}
 	int err = scan_topic(ch, ch->ports.source, ends, plan->n, note_first_aborted, &search);
 
-	if (err == OK && !mutant(KEEPS_ABORTED_ROWS))
+	if (err == OK)
 		err = scan_topic(ch, ch->ports.source, search.firsts, plan->n, note_aborted, &search);
 	mem_free(search.firsts);
 	mem_free(ends);
