@@ -178,6 +178,9 @@ static void next_chunk(struct gload *l)
 		return;			/* not recovered yet */
 	if (v.leader_epoch < sh->epoch)
 		return;			/* the log has not heard of this epoch yet */
+	/* After a power loss the image may still name this broker, whose log lacks records that were committed. */
+	if (!v.leads)
+		return;
 	if (l->started && v.generation != l->view.generation) {
 		coordinator_reload(sh);
 		return;

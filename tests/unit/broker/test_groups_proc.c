@@ -2,6 +2,7 @@
  * test_groups_proc.c - the groups process over ports in memory: its frames, its log, what it holds back,
  * and what is left after its death. (The rules of groups themselves: test_group.c.)
  */
+#include "part/role.h"
 #include "tests/unit/groups_env.h"
 
 Test(groups_proc, first_use_makes_the_topic)
@@ -189,6 +190,20 @@ static void died_with_an_offset(struct gw *w)
 	cr_assert_eq(committed(w), 0);
 	die(w);
 	w->g.log = listen;
+}
+
+/* As after a power loss, while the broker's former session lasts. Its followers may have records that it has lost. */
+Test(groups_proc, a_log_that_does_not_lead_is_not_loaded_although_the_image_says_so)
+{
+	const struct part_assignment follow = { .role = { .kind = PART_FOLLOWER, .leader_epoch = 3 } };
+	struct gw w;
+
+	died_with_an_offset(&w);
+	cr_assert_eq(part_assign_role(w.e.env.table, w.e.im.t[2].slot[group_partition(STR("grp"), 4)], &follow, 0), OK);
+	start(&w);
+	sleep_ms(&w, 500);
+	cr_expect_lt(fetch(&w, 8), -1, "it must not respond with an offset");
+	down(&w);
 }
 
 /* The disk fails for a moment, just when a new process reads the log: its groups are not lost until the next start. */
