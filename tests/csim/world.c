@@ -24,6 +24,7 @@
 #define VOLUMES_END_SEED 3000000
 #define DISK_PROBATION_US (30 * SECONDS)	/* of good samples, before a slow disk counts as recovered */
 #define PHASE_TIMEOUT_US (25 * SECONDS)	/* more than a downtime and a TCP timeout, less than a request timeout */
+#define RECEIVE_BYTES_MIN 1024U
 #define LOAD_US (20 * SECONDS)		/* over which a volume's load is measured */
 #define LOAD_PERCENT_MAX 80		/* of its rate, which records can get */
 #define PROGRESS_US (100 * MS)
@@ -195,7 +196,7 @@ static void create_world(uint64_t seed)
 	world.n_nodes = one_in(4) ? 1 : NODES_MAX;
 	world.n_brokers = one_in(2) ? 3 : (uint32_t)random_between(4, BROKERS_MAX);
 	world.n_topics = (uint32_t)random_between(1, TOPICS_MAX);
-	world.receive_bytes = one_in(3) ? 1024u << random_below(5) : 0;
+	world.receive_bytes = one_in(3) ? RECEIVE_BYTES_MIN << random_below(5) : 0;
 	world.empties_directories = one_in(3);
 	world.syncs_required = !one_in(5);
 	world.transaction_version = one_in(2) ? 0 : 1 + random_below(2);
@@ -340,6 +341,26 @@ static void replace_small_volumes(void)
 	counted_us = world.sim.now_us;
 }
 
+/*
+ * With the smallest receive budget a copy gets one batch for each round trip, which can be less than the producers add.
+ * Only the requests grow. The budget itself stays, so a deadlock on it still shows.
+ */
+static void enlarge_small_fetches(void)
+{
+	static bool is_done;
+
+	if (is_done || world.receive_bytes != RECEIVE_BYTES_MIN || world.phase != PHASE_RECOVERY ||
+	    world.sim.now_us < world.phase_since_us + LOAD_US)
+		return;
+	is_done = true;
+	world.progress_us = world.sim.now_us;
+	trace("world", "fetchers ask for larger responses");
+	for (struct broker *b = world.brokers; b < world.brokers + world.n_brokers; b++)
+		for (int i = 0; i < b->policy.n; i++)
+			if (b->running && b->policy.child[i].running && b->children[i].runner)
+				b->children[i].runner->env.receive_bytes = UINT64_C(8) * RECEIVE_BYTES_MIN;
+}
+
 static void check_progress(struct sim_event *e)
 {
 	static const char *const names[] = { "setup", "outage", "faults", "recovery", "final read" };
@@ -349,6 +370,7 @@ static void check_progress(struct sim_event *e)
 	what = what || world.phase != PHASE_OUTAGE ? what : unexplained;
 	sim_at(&world.sim, e, PROGRESS_US);
 	replace_small_volumes();
+	enlarge_small_fetches();
 	if (what && world.sim.now_us - since_us > timeout_us)
 		violation("RECOVERS", "%d s into the %s phase: %s", (int)(timeout_us / SECONDS), names[world.phase],
 			  what);
