@@ -113,7 +113,9 @@ def test_sums_over_the_brokers_are_right_also_after_a_failure(replicated):
     wait_for_total(cluster, 3 * RUNNING, "kafka_server_KafkaServer_Value", name="BrokerState")
     page = scrape(cluster)
     assert total(page, "node_filesystem_size_bytes") >= total(page, "node_filesystem_avail_bytes") > 0
-    assert total(page, "kafka_server_socket_server_metrics_connection_count", listener="CLIENTS") > 0
+    with Connection(cluster.bootstrap.split(",")[0]):
+        wait_for("a connection is counted", lambda: total(
+            scrape(cluster), "kafka_server_socket_server_metrics_connection_count", listener="CLIENTS"))
     wait_for("a rate",
              lambda: total(scrape(cluster), TOPIC_METRICS + "OneMinuteRate", name="BytesInPerSec", topic="t"), 90)
 
