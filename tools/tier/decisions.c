@@ -10,6 +10,7 @@
 #include "wire/mirror_gen.h"
 
 #define POLL_MS 200
+#define REPORT_POLLS 100		/* while replicas report what they have */
 #define TAKE_OVER_S 60
 #define POLLS_UNTIL_SHOWN 5		/* the next broker that is asked may not have the request yet */
 
@@ -101,6 +102,10 @@ int tier_discard_records(struct kc *k, const struct cli *c, bool set_aside)
 	struct discard_tiered_records_response r;
 	int status = admin_command_call(k, KC_ANY, KAFKA_DISCARD_TIERED_RECORDS, &q, &r, what);
 
+	for (int i = 0; i < REPORT_POLLS && status == CLI_OK && r.error_code == KAFKA_REPLICA_NOT_AVAILABLE; i++) {
+		(void)poll(NULL, 0, POLL_MS);
+		status = admin_command_call(k, KC_ANY, KAFKA_DISCARD_TIERED_RECORDS, &q, &r, what);
+	}
 	if (status != CLI_OK)
 		return status;
 	if (r.error_code != KAFKA_NONE)

@@ -66,6 +66,21 @@ static void accept_losses(struct meta_tier *node, int32_t partition, bool is_tie
 	}
 }
 
+/* After each change of a partition, its replicas report their local starts anew (TIER-10). */
+static bool awaits_reports(const struct control *x, const struct meta_topic *topic, int32_t only_partition)
+{
+	for (int32_t p = 0; p < topic->parts_n; p++) {
+		const struct meta_tier *node = meta_tier(x->m, &topic->id, p);
+		const struct meta_part *part = &topic->parts[p];
+
+		if (!node || !meta_tier_has_segments(node) || (only_partition >= 0 && p != only_partition))
+			continue;
+		if (node->starts.reported != 0 && __builtin_popcount(node->starts.reported) < part->isr.n)
+			return true;
+	}
+	return false;
+}
+
 static void discard_records(struct control *x, const struct discard_tiered_records_request *q,
 			    struct discard_tiered_records_response *ret)
 {
@@ -102,6 +117,11 @@ static void discard_records(struct control *x, const struct discard_tiered_recor
 		meta_put_tier(&value, &node, meta_level(x->m));
 		control_op(x, META_SET, meta_tier_path(&topic->id, p, control_alloc(x, META_PATH_MAX, 1)), &value,
 			   stored->version);
+	}
+	/* Otherwise the command would say that there is nothing to give up, and the tier would stay. */
+	if (ret->losses_n == 0 && !q->set_aside && !is_tiered && awaits_reports(x, topic, q->partition)) {
+		ret->error_code = KAFKA_REPLICA_NOT_AVAILABLE;
+		ret->error_message = STR("Not all replicas have reported their records yet. Try again.");
 	}
 }
 
