@@ -49,6 +49,11 @@ static int commit_to_group(struct runner *r)
 	bool may_have_marks = err != OK || group.marks != 0;
 
 	r->doubts_history = must_check_history(ch, &group);
+	/* The topic may have been restored since that check. The note would then vouch for a log that was not read. */
+	if (group.is_readable && ch->has_checked_history) {
+		err = channel_describe_topic(ch);
+		r->doubts_history |= !uuid_eq(&ch->topic.id, &ch->base.topic_id);
+	}
 	group_release(&group);
 	if (r->doubts_history)
 		return E_CONFLICT;
