@@ -9,6 +9,8 @@
 #include "lake/manifest.h"
 #include "world.h"
 
+#define IDLE_RELOAD_MS 30000		/* an idle channel maintains its table only when it loads it */
+
 struct range {				/* that a letter of the kind gap names */
 	int32_t partition;
 	int64_t first, end;
@@ -253,7 +255,9 @@ static bool is_orphan(const struct object *object, const json_t *referenced)
 	if (world.processes_n > 1 || world.settings.resume_token || after_calm_ms < 100000 || after_calm_ms > 120000)
 		return false;
 	/* What it has just freed waits for the delay, and then for the next round of maintenance. */
-	if (world.now_ms - world.expired_ms <= world.settings.removal_delay_ms + 11 * world.settings.freshness_ms)
+	int64_t round_ms = 11 * world.settings.freshness_ms + IDLE_RELOAD_MS;
+
+	if (world.now_ms - world.expired_ms <= world.settings.removal_delay_ms + round_ms)
 		return false;
 	return strstr(object->url, "-0002-") && !json_object_get(referenced, object->url);
 }
