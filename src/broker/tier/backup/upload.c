@@ -444,6 +444,9 @@ static bool try_plan(struct upload *u)
 	if (tier_has_gap(&job->conf, &job->node, &job->view) || job->node.end > job->view.high_watermark ||
 	    (!u->is_deleted && has_unchecked_tier(job)))
 		return false;
+	/* The cut may be older than that check. A borrowed manifest can lack the records from its node's start on. */
+	if (!u->is_deleted && meta_tier_has_segments(&job->node) && job->node.manifest_sequence >= job->node.sequence)
+		return false;
 	plan_index(u);
 	return true;
 }
