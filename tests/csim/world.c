@@ -342,14 +342,15 @@ static void replace_small_volumes(void)
 }
 
 /*
- * With the smallest receive budget a copy gets one batch for each round trip, which can be less than the producers add.
+ * With the smallest receive budgets a copy gets a batch or two a round trip, which can be less than the producers add.
  * Only the requests grow. The budget itself stays, so a deadlock on it still shows.
  */
 static void enlarge_small_fetches(void)
 {
 	static bool is_done;
+	bool is_small = world.receive_bytes > 0 && world.receive_bytes <= 2 * RECEIVE_BYTES_MIN;
 
-	if (is_done || world.receive_bytes != RECEIVE_BYTES_MIN || world.phase != PHASE_RECOVERY ||
+	if (is_done || !is_small || world.phase != PHASE_RECOVERY ||
 	    world.sim.now_us < world.phase_since_us + LOAD_US)
 		return;
 	is_done = true;
