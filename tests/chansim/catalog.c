@@ -100,6 +100,8 @@ static void remove_snapshot(int64_t id)
 		      (long long)get_number(snapshot, "sequence-number"));
 		if (catalog_find_progress(snapshot).len >= 0)
 			check_policy(snapshot);
+		else if (metadata_get_progress(snapshot, METADATA_LETTERS_KEY).len < 0)
+			world.has_expired_others = true;
 		json_array_remove(snapshots, i);
 	}
 }

@@ -254,6 +254,9 @@ static bool is_orphan(const struct object *object, const json_t *referenced)
 	/* What a killed process or a loser leaves is for an engine to remove. These lists had a process to the end. */
 	if (world.processes_n > 1 || world.settings.resume_token || after_calm_ms < 100000 || after_calm_ms > 120000)
 		return false;
+	/* An expiry that passes another engine's snapshot removes no file. */
+	if (world.has_expired_others)
+		return false;
 	/* What it has just freed waits for the delay, and then for the next round of maintenance. */
 	int64_t round_ms = 11 * world.settings.freshness_ms + IDLE_RELOAD_MS;
 

@@ -201,6 +201,7 @@ struct world {
 	json_t *committed_files;	/* all files that a snapshot has ever had, as keys */
 	json_t *replaced_files;		/* an index: those of the parent of each rewrite */
 	struct cleanup cleanup;
+	bool has_expired_others;	/* the channel has expired another engine's snapshot */
 };
 
 extern struct world world;
