@@ -87,6 +87,12 @@ void image_topic_at(const struct image *im, uint32_t idx, struct image_topic *re
 		.partitions = t->partitions, .conf = t->conf, .first = idx };
 }
 
+struct str image_dead_letters_prefix(const struct image *im)
+{
+	(void)im;
+	return STR("dlq.");
+}
+
 bool image_is_dead_letter_topic(const struct image *im, const struct image_topic *topic)
 {
 	(void)im;
