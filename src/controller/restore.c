@@ -65,7 +65,11 @@ void restore_begin_era(struct control *x, int64_t id, int64_t generation, int64_
 
 	buf_init(&value, VALUE_MAX);
 	meta_put_next_era(&value, &x->m->eras, id, generation, forced);
-	control_op(x, x->m->eras.present ? META_SET : META_CREATE, STR(META_ERAS_PATH), &value, -1);
+	/* A former leader's late write would erase its successor's era, and brokers would take that for a restore. */
+	if (x->m->eras.present)
+		control_op(x, META_SET, STR(META_ERAS_PATH), &value, x->m->eras.version);
+	else
+		control_op(x, META_CREATE, STR(META_ERAS_PATH), &value, -1);
 	if (forced)
 		restore_begin(x, -1);
 }
