@@ -39,6 +39,7 @@ struct step {				/* a value of the schema */
 	bool is_copied;			/* with all its parts */
 	bool may_demand;		/* it is on demand, and has no column */
 	bool is_bypass;			/* it leaves a column null that seems to be meant for it */
+	bool takes_all;			/* it leads to a second column that also gets the first one's values */
 	char *path;			/* of a field, once it has been needed */
 	struct step *parts;
 	size_t parts_n;
@@ -156,8 +157,13 @@ static int plan_field(struct step *step, size_t source, const json_t *fields, co
 	const json_t *column = json_array_get(columns, (size_t)first);
 	enum column_fit fit = columns_judge_fit(type, json_object_get(column, "type"));
 
+	/* Queries may read only the second column that 0.7.0 made, and would silently get nulls. */
+	if (!is_required(column) && columns_were_kept_apart(type, json_object_get(column, "type")))
+		second = columns_find_second(columns, column, type, FITS_NEVER);
+	bool takes_all = second >= 0;
+
 	/* The first column is null for a value in the second, which a required one must not be. */
-	if (fit != FITS_ALWAYS && !is_required(column))
+	if (second < 0 && fit != FITS_ALWAYS && !is_required(column))
 		second = columns_find_second(columns, column, type, fit);
 	if (second < 0)
 		return plan_way(step, source, part, columns, first, depth, why);
@@ -170,6 +176,7 @@ static int plan_field(struct step *step, size_t source, const json_t *fields, co
 	}
 	part->second = mem_alloc(sizeof *part->second);
 	*part->second = (struct step){ .parent = step, .name = part->name, .field = part->field };
+	part->second->takes_all = takes_all;
 	if (plan_way(step, source, part, columns, first, depth, why) != OK)
 		return E_BAD;
 	return plan_way(step, source, part->second, columns, second, depth, why);
@@ -566,6 +573,11 @@ static int take_fields(const struct step *step, struct bytes rest, struct output
 	return rest.len > 0 ? refuse(step, out->why, "the decoded row is too long") : OK;
 }
 
+static bool gets_value(const struct target *target, const struct slot *slot)
+{
+	return target->step && (target->step == slot->step || target->step->takes_all);
+}
+
 static int put_fields(const struct step *step, struct bytes rest, struct output *out)
 {
 	int error = take_fields(step, rest, out);
@@ -575,7 +587,7 @@ static int put_fields(const struct step *step, struct bytes rest, struct output 
 
 		if (target->source < 0)
 			buf_put(out->row, target->absent.p, target->absent.len);
-		else if (target->step != step->slots[target->source].step)
+		else if (!gets_value(target, &step->slots[target->source]))
 			buf_u8(out->row, ROW_NULL);
 		else
 			error = put_value(target->step, step->slots[target->source].value, out);

@@ -211,3 +211,21 @@ enum column_fit columns_judge_fit(const json_t *type, const json_t *own)
 {
 	return judge_fit(type, own, 0);
 }
+
+bool columns_were_kept_apart(const json_t *type, const json_t *own)
+{
+	for (int depth = 0; depth <= ROW_DEPTH_MAX; depth++) {
+		enum column_kind from = columns_choose_type(columns_parse_type(type)).kind;
+		enum column_kind to = columns_parse_type(own).kind;
+
+		if (from != to)
+			return are_timestamps(from, to) || (from == COLUMN_DOUBLE && to == COLUMN_DECIMAL);
+		if (from != COLUMN_LIST && from != COLUMN_MAP)
+			return false;
+		const char *key = from == COLUMN_LIST ? "element" : "value";
+
+		type = json_object_get(type, key);
+		own = json_object_get(own, key);
+	}
+	return false;
+}

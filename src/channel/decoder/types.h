@@ -48,5 +48,7 @@ bool columns_is_wider(struct column_type type, struct column_type old);
 bool columns_have_same_form(struct column_type from, struct column_type to);
 /* Which values of a field's type a column's type holds exactly. The fields of structs are judged by themselves. */
 enum column_fit columns_judge_fit(const json_t *type, const json_t *own);
+/* Whether release 0.7.0 put all values of this type into a second column, although `own` can hold them. */
+bool columns_were_kept_apart(const json_t *type, const json_t *own);
 
 #endif

@@ -90,6 +90,14 @@ def test_a_value_that_misses_the_owners_column_is_reported(lake, start, columns,
     assert " orderId " in channel.restart({}).wait_code(code)["message"]
 
 
+def test_the_second_columns_of_0_7_0_are_filled_beside_the_owners(lake, start):
+    columns = {"orderid": "long", "amount": "decimal(9, 2)", "amount__double": "double", "created": "timestamp",
+               "created__timestamptz": "timestamptz"}
+    make_table(lake, **columns)
+    assert start("both", [VALUE]).wait_rows(1)["problems"] == []
+    assert count_values(lake) == dict.fromkeys(columns, 1)
+
+
 def test_renamed_columns_are_filled_also_when_the_earlier_schemas_are_gone(cluster, lake, start):
     channel = start("renamed", [VALUE])
     channel.wait_rows(1)
