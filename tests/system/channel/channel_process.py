@@ -15,6 +15,7 @@ import subprocess
 import tempfile
 
 import pytest
+from lake_mock import LakeMock
 from laketool import format_settings
 
 import logins
@@ -130,3 +131,9 @@ def channels(tmp_path):
             stack.callback(channel.finish)
             return channel
         yield start
+
+
+@pytest.fixture
+def lake():
+    with LakeMock() as mock:
+        yield mock

@@ -5,8 +5,7 @@ import time
 
 import pytest
 import released_table
-from channel_process import channels  # noqa: F401
-from lake_mock import LakeMock
+from channel_process import channels, lake  # noqa: F401
 from lake_table import create_table
 from topic_traffic import numbered, produce
 
@@ -26,12 +25,6 @@ def cluster():
     started.moldau("topics", "create", "control-iceberg")
     yield started
     started.finish()
-
-
-@pytest.fixture
-def lake():
-    with LakeMock() as mock:
-        yield mock
 
 
 @pytest.fixture

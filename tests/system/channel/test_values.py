@@ -3,8 +3,7 @@
 import struct
 
 import pytest
-from channel_process import channels  # noqa: F401
-from lake_mock import LakeMock
+from channel_process import channels, lake  # noqa: F401
 from topic_traffic import produce
 
 from cluster import Cluster
@@ -18,12 +17,6 @@ def cluster():
     started = Cluster(workers=1).start()
     yield started
     started.finish()
-
-
-@pytest.fixture
-def lake():
-    with LakeMock() as mock:
-        yield mock
 
 
 @pytest.fixture
