@@ -66,7 +66,11 @@ static int commit_to_group(struct runner *r)
 		status_clear(ch, CONCERN_GROUP);
 	else
 		(void)status_fail(ch, CONCERN_GROUP, CHANNEL_GROUP_UNWRITABLE);
-	return err != OK && may_have_marks && ch->base.generation == ch->base.number ? E_AGAIN : OK;
+	if (err == OK || !may_have_marks)
+		return OK;
+	bool has_begun_generation = ch->base.generation == ch->base.number;
+
+	return has_begun_generation ? E_AGAIN : OK;
 }
 
 /* ---- opening ---- */

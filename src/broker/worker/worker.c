@@ -144,7 +144,7 @@ static void drain_cut(struct worker *w)
 		net->calls->abort(c->nc);
 }
 
-static void drain_late_logins(struct worker *w)
+static void drain_conns(struct worker *w)
 {
 	for (struct conn *c = w->conns, *next; c; c = next) {
 		next = c->next;
@@ -171,7 +171,7 @@ static void on_tick(struct loop_timer *t)
 		conn_count_queued(w);
 	}
 	if (w->draining)
-		drain_late_logins(w);
+		drain_conns(w);		/* those whose time for a login is over */
 	if (w->draining && worker_now_us(w) >= w->drain_until_us)
 		drain_cut(w);
 	w->env->loop->calls->timer_set(w->env->loop, t, TICK_US);
@@ -234,12 +234,10 @@ void worker_drain(struct role_env *env)
 	w->draining = true;
 	w->drain_until_us = worker_now_us(w) + DRAIN_US;
 	w->logins_until_us = worker_now_us(w) + DRAIN_LOGINS_US;
-	for (struct conn *c = w->conns, *next; c; c = next) {
-		next = c->next;
+	for (struct conn *c = w->conns; c; c = c->next)
 		if (c->first && c->first->api->key == API_KEY_FETCH && c->first->timer.at != 0)
 			wait_timer_set(&w->waits, &c->first->timer, worker_now_us(w));	/* long polls end */
-		conn_drain(c);
-	}
+	drain_conns(w);
 }
 
 /* ---- start ---------------------------------------------------------------------------------- */

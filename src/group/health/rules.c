@@ -75,8 +75,9 @@ static const struct {
 	[RULE_GOING_BACK] = { WAIT_STANDING, PROBLEM_GROUP_STALLED, is_going_back },
 	/* A consumer that hangs or has paused a partition goes on sending heartbeats. */
 	[RULE_IDLE] = { WAIT_STANDING, PROBLEM_GROUP_STALLED, is_idle },
-	/* These two fall further behind although they commit. A sink that fills a file commits nothing. */
+	/* A consumer that has given up on one partition looks well, because it commits in the others. */
 	[RULE_PASSED_OVER] = { WAIT_STANDING, PROBLEM_GROUP_STALLED, is_passed_over },
+	/* A group that is too slow commits all the time, until retention overtakes it. */
 	[RULE_FALLING_BEHIND] = { WAIT_STANDING | WAIT_MOVING, PROBLEM_GROUP_FALLING_BEHIND, is_losing_ground },
 	/* Only its owner knows that a group which has ended in order, or is steadily late, should not be. */
 	[RULE_STANDS_PAST_LIMIT] = { WAIT_STANDING, PROBLEM_GROUP_STALLED, is_past_limit },

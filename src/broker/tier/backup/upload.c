@@ -426,6 +426,12 @@ static bool has_unchecked_tier(const struct tier_job *job)
 	return meta_tier_has_segments(&job->node) && (!r || !((const struct tier_partition *)r)->store.checked);
 }
 
+/* A commit raises the node's sequence above that of its manifest, unless it only borrows one (rebuild.c). */
+static bool has_borrowed_manifest(const struct meta_tier *node)
+{
+	return meta_tier_has_segments(node) && node->manifest_sequence >= node->sequence;
+}
+
 static void move_cut(struct upload *u, const struct part_view *now)
 {
 	struct tier_job *job = &u->object.job;
@@ -444,8 +450,8 @@ static bool try_plan(struct upload *u)
 	if (tier_has_gap(&job->conf, &job->node, &job->view) || job->node.end > job->view.high_watermark ||
 	    (!u->is_deleted && has_unchecked_tier(job)))
 		return false;
-	/* The cut may be older than that check. A borrowed manifest can lack the records from its node's start on. */
-	if (!u->is_deleted && meta_tier_has_segments(&job->node) && job->node.manifest_sequence >= job->node.sequence)
+	/* The cut may be from before the tier's rebuild. Its point would name offsets that the manifest lacks. */
+	if (!u->is_deleted && has_borrowed_manifest(&job->node))
 		return false;
 	plan_index(u);
 	return true;
