@@ -390,6 +390,15 @@ void cli_error(const char *what, const char *detail, const char *hint)
 		fprintf(stderr, "  %s\n", hint);
 }
 
+bool cli_confirm(const char *question)
+{
+	char line[16] = "";
+
+	fflush(stdout);
+	fprintf(stderr, "%s [y/N] ", question);
+	return fgets(line, sizeof line, stdin) && (line[0] == 'y' || line[0] == 'Y');
+}
+
 struct cli_table {
 	int columns, cells, cap;
 	char **text;

@@ -81,6 +81,8 @@ void cli_near_try(struct cli_near *n, const char *name);
 /* Three lines at most: what happened, the details, what to do next (the last two may be NULL).
  * Like the cells of tables, the first two may hold users' text, which is made printable. */
 void cli_error(const char *what, const char *detail, const char *hint);
+/* Asks on the standard error, and reads a line of the standard input. True if that line begins with y or Y. */
+bool cli_confirm(const char *question);
 
 /* An aligned table: columns are as wide as their widest cell; numbers to the right. A head ">LAG" says that this
  * is a column of numbers, even when "-" is all that it has. With ">>IN/S" they may have fractions and units. */

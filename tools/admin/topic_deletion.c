@@ -78,7 +78,6 @@ static bool warn_of_lost_state(struct kc *k, const char *topic)
 static bool confirm_deletion(struct kc *k, const struct cli *c)
 {
 	bool has_warned = false;
-	char answer[16] = "";
 
 	if (cli_has(c, "yes"))
 		return true;
@@ -86,8 +85,7 @@ static bool confirm_deletion(struct kc *k, const struct cli *c)
 		has_warned |= warn_of_lost_state(k, c->args[i]);
 	if (!has_warned || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
 		return true;
-	fputs("Delete all the same? [y/N] ", stderr);
-	if (fgets(answer, sizeof answer, stdin) && (answer[0] == 'y' || answer[0] == 'Y'))
+	if (cli_confirm("Delete all the same?"))
 		return true;
 	cli_error("nothing was deleted", NULL, "To reset the application, see docs/streams-groups.md.");
 	return false;

@@ -273,13 +273,10 @@ static int announce_lost_points(struct erasure *e, const struct target *t)
 
 static bool is_confirmed(const struct cli *c)
 {
-	char answer[16] = "";
-
 	fflush(stdout);
 	if (cli_has(c, "yes") || !isatty(STDIN_FILENO))
 		return true;
-	fputs("Erase the records? [y/N] ", stderr);
-	return fgets(answer, sizeof answer, stdin) && (answer[0] == 'y' || answer[0] == 'Y');
+	return cli_confirm("Erase the records?");
 }
 
 static int erase(struct erasure *e)

@@ -248,15 +248,10 @@ static int fetch_preview(struct command *cmd, bool reads_offsets)
 
 static int confirm_take_back(const struct command *cmd)
 {
-	char answer[16] = "";
-
 	if (cmd->op.kept_name.len <= 0 || cli_has(cmd->cli, "yes"))
 		return CLI_OK;
-	if (isatty(STDIN_FILENO)) {
-		fputs("Take the topic back? [y/N] ", stderr);
-		if (fgets(answer, sizeof answer, stdin) && (answer[0] == 'y' || answer[0] == 'Y'))
-			return CLI_OK;
-	}
+	if (isatty(STDIN_FILENO) && cli_confirm("Take the topic back?"))
+		return CLI_OK;
 	cli_error("nothing was changed", "the topic exists, and taking it back was not confirmed",
 		  "--yes takes it back, and --as NEW makes a copy beside it.");
 	return CLI_FAILED;
