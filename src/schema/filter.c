@@ -27,9 +27,9 @@ bool filter_reads_value(const struct filter *filter)
 
 /* ---- one value ---- */
 
-static bool fits_order(enum filter_operator operator, int order)
+static bool fits_order(enum filter_operator op, int order)
 {
-	switch (operator) {
+	switch (op) {
 	case IS_EQUAL:
 		return order == 0;
 	case IS_UNEQUAL:
@@ -66,22 +66,22 @@ static bool compare(struct filter *filter, const struct filter_comparison *c, st
 	bool is_null = value.len < 0 || str_is(value, "null"), is_quoted = is_string(value);
 	struct decimal number;
 
-	if (c->operator== IS_PRESENT)
+	if (c->op == IS_PRESENT)
 		return !is_null;
 	if (is_null || c->literal.len < 0)
-		return c->operator==(is_null == (c->literal.len < 0) ? IS_EQUAL : IS_UNEQUAL);
+		return c->op == (is_null == (c->literal.len < 0) ? IS_EQUAL : IS_UNEQUAL);
 	if (is_quoted)
 		value = json_text_unquote(value, &filter->scratch);
-	if (c->operator== CONTAINS && has_text(value, c->literal))
+	if (c->op == CONTAINS && has_text(value, c->literal))
 		return true;
-	if (c->operator== CONTAINS)
+	if (c->op == CONTAINS)
 		return !is_quoted && json_text_unescape(value, &filter->scratch) &&
 		       has_text(str_of_bytes(bytes_of_buf(&filter->scratch)), c->literal);
 	if (!c->is_number)
-		return fits_order(c->operator, str_cmp(value, c->literal));
+		return fits_order(c->op, str_cmp(value, c->literal));
 	if (!decimal_parse(value, &number))
-		return c->operator== IS_UNEQUAL;
-	return fits_order(c->operator, decimal_compare(&number, &c->number));
+		return c->op == IS_UNEQUAL;
+	return fits_order(c->op, decimal_compare(&number, &c->number));
 }
 
 /* ---- paths ---- */

@@ -30,7 +30,7 @@ struct filter_comparison {
 	enum filter_root root;
 	struct filter_step steps[FILTER_DEPTH_MAX];	/* the first step of a header is its name */
 	int steps_n;
-	enum filter_operator operator;
+	enum filter_operator op;
 	struct str literal;		/* without quotation marks and escapes; null for null */
 	bool is_number;
 	struct decimal number;

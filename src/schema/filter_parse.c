@@ -156,7 +156,7 @@ static enum filter_operator parse_operator(struct parser *p)
 {
 	static const struct {
 		const char *symbol;
-		enum filter_operator operator;
+		enum filter_operator op;
 	} operators[] = {
 		/* the longer ones first */
 		{ "==", IS_EQUAL },
@@ -170,7 +170,7 @@ static enum filter_operator parse_operator(struct parser *p)
 
 	for (size_t i = 0; i < sizeof operators / sizeof *operators; i++)
 		if (take_symbol(p, operators[i].symbol))
-			return operators[i].operator;
+			return operators[i].op;
 	return take_word(p, "contains") ? CONTAINS : IS_PRESENT;
 }
 
@@ -186,7 +186,7 @@ static bool parse_literal(struct parser *p, struct filter_comparison *c)
 	c->literal = (struct str){ p->rest.p, len };
 	c->is_number = decimal_parse(c->literal, &c->number);
 	if (str_is(c->literal, "null")) {
-		if (c->operator!= IS_EQUAL && c->operator!= IS_UNEQUAL)
+		if (c->op != IS_EQUAL && c->op != IS_UNEQUAL)
 			return fail(p, "null can only be compared with == and !=");
 		c->literal = STR_NULL;
 	} else if (!c->is_number && !str_is(c->literal, "true") && !str_is(c->literal, "false")) {
@@ -215,8 +215,8 @@ static const struct filter_node *parse_comparison(struct parser *p)
 
 	if (!node || !parse_path(p, &node->comparison))
 		return NULL;
-	node->comparison.operator= parse_operator(p);
-	if (node->comparison.operator!= IS_PRESENT && !parse_literal(p, &node->comparison))
+	node->comparison.op = parse_operator(p);
+	if (node->comparison.op != IS_PRESENT && !parse_literal(p, &node->comparison))
 		return NULL;
 	return node;
 }
