@@ -28,7 +28,7 @@ struct tally {				/* of the partitions with one kind of finding */
 	int32_t partitions, warnings;
 	int64_t lag;			/* of the warnings */
 	struct position worst;
-	struct lag_verdict verdict;	/* of the worst */
+	struct lag_verdict verdict;	/* of the worst partition */
 	bool points_to_record;		/* of FINDING_STUCK in a report */
 };
 
@@ -321,7 +321,7 @@ struct reporter {
 	const struct report_access *access;
 	bool with_details;
 	struct arena *arena;
-	bool is_full;			/* the arena was, and the report is not to be used */
+	bool is_full;			/* the arena was full, and the report is not to be used */
 };
 
 static void *allocate(struct reporter *r, size_t n, size_t size)
@@ -385,7 +385,7 @@ static bool points_to_record(const struct tally *tally, bool commits_other_parti
 	return tally->verdict.reading == READING_ON && tally->worst.input.is_only_reader && commits_other_partitions;
 }
 
-/* Enough for an hourly, a daily or a weekly job, so that its owner need not raise the limit again and again. */
+/* The suggested limit suffices for an hourly, daily or weekly job, whose owner then need not raise it again. */
 static int64_t suggest_limit_ms(int64_t waited_ms)
 {
 	static const int64_t hours[] = { 2, 26, 8 * INT64_C(24) };

@@ -30,7 +30,7 @@ enum group_finding {
 /* Why a streams group's members have had no tasks for a tenth of the window; else null. */
 struct str group_obstacle(const struct group *g, const struct lag_watch *watch);
 
-/* Whether its members keep dropping out, and that does harm. */
+/* Whether the group's members keep dropping out, in a way that does harm. */
 struct rebalance_churn group_churn(const struct group *g, const struct lag_watch *watch);
 /* Whether `moldau health` lists something about the partition. */
 bool position_has_warning(const struct position *position, const struct lag_verdict *verdict);

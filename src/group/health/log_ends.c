@@ -30,7 +30,7 @@ struct log_reader *log_ends_replace_readers(struct log_ends *ends, int32_t n)
 	return ends->readers;
 }
 
-/* When the log reached `end`, if records came evenly between the two. */
+/* When the log reached `end`, if records came evenly between the two arrivals. */
 static int64_t interpolate_ms(struct log_arrival before, struct log_arrival after, int64_t end)
 {
 	double share = (double)(end - before.end) / (double)(after.end - before.end);

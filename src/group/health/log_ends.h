@@ -34,7 +34,7 @@ struct log_transaction {		/* the open one at the last stable offset */
 	int64_t producer_id;		/* -1: not known */
 	char *id;			/* owned; NULL: not known */
 	int32_t id_len;
-	bool is_timed;			/* by its coordinator. Otherwise it began at began_ms or earlier. */
+	bool is_timed;			/* began_ms is from its coordinator, and not merely an upper bound */
 	int64_t began_ms;
 };
 
@@ -46,12 +46,12 @@ struct log_ends {
 	bool is_known;			/* the leader responded in the last round */
 	int64_t start, stable, end;
 	int64_t previous_end;		/* a round earlier; -1: not known */
-	int64_t earlier_end;		/* two rounds earlier; the same */
+	int64_t earlier_end;		/* two rounds earlier; -1: not known */
 	int64_t bytes;			/* -1: not known */
 	int64_t retention_ms, retention_bytes;	/* -1: no limit */
 	int64_t transaction_limit_ms;	/* transaction.warning.ms; 0: it is not set */
 	struct log_transaction transaction;	/* while stable < end */
-	bool has_readers;		/* the leader has told them in the last round */
+	bool has_readers;		/* the leader has listed its readers in the last round */
 	int32_t readers_n;
 	struct log_reader *readers;	/* owned */
 	struct log_arrival arrivals[LOG_ARRIVALS_MAX];	/* the oldest first */
@@ -60,7 +60,7 @@ struct log_ends {
 
 void log_ends_init(struct log_ends *ends, const struct log_key *key);
 void log_ends_release(struct log_ends *ends);
-/* The result of a round. */
+/* Records the sample that the leader has given in this round. */
 void log_ends_update(struct log_ends *ends, const struct log_sample *sample, int64_t now_ms);
 /* Returns room for n readers, which replace the earlier ones. n is -1 if they are not known. */
 struct log_reader *log_ends_replace_readers(struct log_ends *ends, int32_t n);

@@ -32,7 +32,7 @@ static uint32_t add_to_crc(uint32_t crc, int64_t number)
 	return crc32c(crc, bytes, sizeof bytes);
 }
 
-/* Of what makes a finding another one. Times and rates change in every round, and are not worth a write. */
+/* The fingerprint leaves out times and rates, which change in every round and are not worth a write. */
 static int64_t fingerprint_of(const struct group_notes_topic *topic)
 {
 	uint32_t crc = crc32c(crc32c(0, topic->group_id.p, (size_t)topic->group_id.len), &topic->topic_id,
@@ -51,7 +51,7 @@ static int64_t fingerprint_of(const struct group_notes_topic *topic)
 	return sum;
 }
 
-/* One that is about to be a warning counts too, or each move of the coordinator would start its wait again. */
+/* A finding that is about to be a warning counts too, or each move of the coordinator would restart its wait. */
 static bool is_noted(const struct observed_topic *topic, const struct observed_partition *partition)
 {
 	return partition->has_warning || (topic->has_failed && partition->summary.status == LAG_NO_CONSUMER);

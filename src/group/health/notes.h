@@ -11,21 +11,21 @@
 #include "base/str.h"
 #include "group/timers.h"
 
-#define NOTES_BYTES_MAX (128 << 10)	/* about. Warnings come first, and what does not fit is found anew. */
+#define NOTES_BYTES_MAX (128 << 10)	/* approximate; warnings come first, and the rest is found anew */
 #define NOTED_PARTITIONS_MAX 64		/* of a group in one topic */
 
 struct shard;
 
 struct shard_notes {			/* zero: there are none */
 	int64_t fingerprint;		/* of the record in the log */
-	struct bytes loading;		/* owned: its value, until the shard is loaded */
+	struct bytes loading;		/* owned: the record's value, until the shard is loaded */
 	struct gtimer timer;		/* of the next write */
 };
 
 void notes_replay(struct shard *s, struct bytes value);
 /* Gives the groups what the notes say of them. */
 void notes_loaded(struct shard *s);
-/* After a pass. If they have changed, the shard's next tick leaves a write. */
+/* Call this after a pass. If the notes have changed, the shard's next tick leaves a write. */
 void notes_update(struct shard *s);
 void notes_free(struct shard *s);
 

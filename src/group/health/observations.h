@@ -7,7 +7,7 @@
 
 #include "group/health/progress.h"
 
-/* Of all groups of a port. Those without a consumer get only half of each. */
+/* These limits are for all groups of a port together. Groups without a consumer get only half of each. */
 #define OBSERVED_TOPICS_MAX 131072	/* 16 MiB */
 #define LAG_PROGRESS_MAX 131072		/* 56 MiB */
 
@@ -29,12 +29,12 @@ struct observed_topic {
 	struct smap partitions;
 	int32_t first_partitions;	/* how many it had when it was first observed */
 	uint64_t offsets_sum;		/* shows whether an offset has moved */
-	int64_t moved_ms;		/* the last round in which one had; 0: none */
-	uint64_t moved_by;		/* in that round, all together */
+	int64_t moved_ms;		/* the last round in which an offset had moved; 0: none */
+	uint64_t moved_by;		/* how far all offsets together had moved at moved_ms */
 	bool has_offsets_sum;		/* not before the first pass, as when it is from the notes */
-	/* Of the last pass: */
-	bool has_failed;		/* the group's last member has. This outlasts the history of rebalances. */
-	bool is_still;			/* it had the same offsets as the pass before */
+	/* What the last pass has found: */
+	bool has_failed;		/* the last member hung or died; outlasts the history of rebalances */
+	bool is_still;			/* the offsets were the same as in the pass before */
 	bool is_sharing_work;		/* as in struct lag_input */
 	bool has_uncommitted;		/* one of `partitions` has no offset */
 };

@@ -12,7 +12,7 @@
 #include "group/streams/state.h"
 #include "wire/reader_id.h"
 
-#define NEVER_MS (INT64_MIN / 2)	/* a period can be taken from it */
+#define NEVER_MS (INT64_MIN / 2)	/* subtracting it from a time does not overflow */
 
 /* ---- the group ---- */
 
@@ -288,7 +288,7 @@ static void find_outside_reader(struct position *position)
 			in->reader = choose_later(in->reader, &position->ends->readers[i]);
 }
 
-/* Its consumers have never been members. */
+/* Whether the group's consumers have never been members. */
 static bool chooses_partitions(const struct group *g)
 {
 	return !g->share && !g->consumer && !g->streams && g->protocol_type.len <= 0;
@@ -409,7 +409,7 @@ static void describe(struct positions *all, int32_t partition, int64_t offset, i
 	find_departures(all, ret);
 	if (offset >= 0)
 		return;
-	/* Its limit is not for the partitions that a job was never meant to read. */
+	/* The group's limit is not for the partitions that a job was never meant to read. */
 	if (chooses_partitions(g) && !ret->input.is_unassigned)
 		ret->input.limit_ms = LAG_UNLIMITED;
 	ret->is_blind = !all->offsets && (!ret->observed || ret->observed->progress.fetched < 0);

@@ -21,7 +21,7 @@ struct position_owner {
 struct position {
 	struct log_key key;
 	struct log_ends *ends;		/* may be NULL */
-	struct observed_partition *observed;	/* the same */
+	struct observed_partition *observed;	/* may be NULL */
 	const struct position_owner *owner;	/* NULL: none, or the members of a share group */
 	bool is_renewed;		/* a member of a share group has just renewed a lock there */
 	bool is_blind;			/* the group commits nothing, and its fetches are not known */
@@ -40,23 +40,23 @@ struct positions {
 	/* Of the current topic: */
 	struct group_topic topic;
 	const struct gtopic *offsets;	/* may be NULL */
-	struct observed_topic *observed;	/* the same */
+	struct observed_topic *observed;	/* may be NULL */
 	bool is_subscribed;		/* by a member */
-	bool is_read;			/* that, or somebody commits without being a member */
+	bool is_read;			/* a member subscribes, or somebody commits without being a member */
 	bool has_moved_on, commits_in_topic;	/* as in struct lag_input */
 	struct omap_at at;
 	const struct goffset *next_offset;
 	int32_t next_partition;
 };
 
-/* Its delay.warning.ms. */
+/* The group's delay.warning.ms. */
 int64_t group_delay_limit_ms(const struct group *g);
 
 void positions_open(struct positions *all, struct group *g, const struct lag_watch *watch);
-/* As in struct lag_input. */
+/* Whether the group has no member, and nobody has committed since it had one. */
 bool positions_are_deserted(const struct positions *all);
 bool positions_next_topic(struct positions *all);
-/* Of the current topic, in the order of partitions. */
+/* Gives the current topic's next position, in the order of partitions. */
 bool positions_next(struct positions *all, struct position *ret);
 struct lag_verdict position_judge(const struct position *position);
 void positions_close(struct positions *all);

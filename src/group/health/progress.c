@@ -8,7 +8,7 @@
 #define RISK_PERCENT 80			/* of the retention */
 #define FAILED_PROBES_MAX 3
 #define SPANS_IN_WINDOW 2
-#define NEVER_MS (INT64_MIN / 2)	/* a period can be taken from it */
+#define NEVER_MS (INT64_MIN / 2)	/* subtracting it from a time does not overflow */
 
 int64_t lag_round_ms(int64_t window_ms)
 {
@@ -261,7 +261,7 @@ void lag_progress_probed(struct lag_progress *p, const struct lag_probe_result *
 
 /* ---- judging ---- */
 
-/* -1: not known. That of a group which moves is some minutes old. */
+/* The next record's age; -1: not known. For a group that moves, it was measured some minutes ago. */
 static int64_t record_age_ms(const struct lag_progress *p, const struct lag_input *in)
 {
 	if (p->record_age_ms >= 0 && p->has_record && p->offset == in->offset)

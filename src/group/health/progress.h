@@ -18,7 +18,7 @@
 enum lag_status {			/* stored in notes */
 	LAG_UNKNOWN,
 	LAG_KEEPING_UP,
-	LAG_BEHIND,			/* and none of the next ones is certain */
+	LAG_BEHIND,			/* behind, and no more exact status is certain */
 	LAG_CATCHING_UP,
 	LAG_FALLING_BEHIND,
 	LAG_STUCK,
@@ -29,15 +29,15 @@ enum lag_status {			/* stored in notes */
 enum lag_loss {				/* why nobody reads a partition that should be read; stored in notes */
 	LOSS_NONE,
 	LOSS_FAILED,			/* the group's last consumer has hung, died or keeps failing */
-	LOSS_STOPPED,			/* it has ended in order, and the group's limit is exceeded */
+	LOSS_STOPPED,			/* the last consumer has ended in order, and the group's limit is exceeded */
 	LOSS_UNASSIGNED,		/* the group reads only other partitions of the topic */
 };
 
 enum lag_reading {			/* what the fetches of a partition's owner show */
 	READING_UNKNOWN,
-	READING_ON,			/* they advance, or have reached the end */
+	READING_ON,			/* the fetches advance, or have reached the end */
 	READING_STOPPED,
-	READING_AGAIN,			/* they keep going back to the same offset */
+	READING_AGAIN,			/* the fetches keep going back to the same offset */
 };
 
 struct lag_trend {
@@ -48,7 +48,7 @@ struct lag_summary {			/* what another coordinator needs to go on with a finding
 	enum lag_status status;
 	enum lag_loss loss;
 	int64_t offset;
-	int64_t behind_ms, still_ms;	/* since when; the second is of the transaction if it is blocked */
+	int64_t behind_ms, still_ms;	/* since when; a blocked group's still_ms is that of the transaction */
 	struct lag_trend trend;
 };
 
@@ -60,22 +60,23 @@ struct lag_progress {
 	int64_t offset, committed_ms;	/* of the commit that the last round saw */
 	int64_t recommitted_ms;		/* the last round that saw the same offset committed again */
 	int64_t next;			/* nothing from `offset` to here is delivered to a consumer */
-	int64_t deleted;		/* offsets that retention has taken from there */
-	bool has_record;		/* there is one to deliver at `next` */
+	int64_t deleted;		/* offsets that retention has taken before the group read them */
+	bool has_record;		/* there is a record to deliver at `next` */
 	bool has_reached_offset;	/* `offset` was the end of the log, so the record there came later */
-	bool has_moved;			/* since it fell behind */
+	bool has_moved;			/* the offset has moved since the group fell behind */
 	bool was_held, has_marks;
 	bool is_gone, is_losing_ground;	/* as in struct lag_facts */
 	uint8_t failed_probes;
-	int64_t round_ms, behind_ms, moved_ms;	/* when the last round was, and those that first saw it so */
+	int64_t round_ms;		/* when the last round was */
+	int64_t behind_ms, moved_ms;	/* the rounds that first saw the group behind, and at this offset */
 	int64_t waits_since_ms;		/* like moved_ms, but with the time before the first round */
 	int64_t deleted_ms;		/* when retention was seen to overtake the group */
 	int64_t held_for_ms, held_ms;	/* for how long a consumer has had it without a break, and when last */
 	int64_t idle_for_ms, passed_over_ms, unassigned_for_ms;	/* as in struct lag_facts */
 	enum lag_reading reading;
 	int32_t rewinds, rewound_rounds;	/* as its reader had them, and in how many rounds they have changed */
-	int32_t losing_spans;		/* halves of a window in a row in which it has lost ground */
-	int64_t peak_lag;		/* in those */
+	int32_t losing_spans;		/* halves of a window in a row in which the group has lost ground */
+	int64_t peak_lag;		/* the highest lag during losing_spans */
 	int64_t rewound_to, rewound_ms;
 	int64_t fetched, furthest;	/* the last and the highest of its owner's fetch offsets; -1: not known */
 	int64_t first_end;		/* without a commit: the records from here on are for the group */
@@ -93,15 +94,15 @@ struct lag_input {
 	bool is_uncommitted;		/* the offset is only where the group is taken to be */
 	bool is_shared;			/* of a share group: the offset counts the finished records */
 	const struct log_reader *reader;	/* the owner's; NULL: not known */
-	bool is_only_reader;		/* no other connection can be mistaken for it */
+	bool is_only_reader;		/* no other connection can be mistaken for `reader` */
 	int64_t silent_ms;		/* since the owner's last heartbeat or commit */
-	int64_t rebalanced_ms;		/* when the group did so last; INT64_MIN: not known */
-	bool commits_in_topic;		/* recently */
+	int64_t rebalanced_ms;		/* when the group last rebalanced; INT64_MIN: not known */
+	bool commits_in_topic;		/* the group has recently committed in the topic */
 	bool is_sharing_work;		/* a share group has just finished a record of the topic, or renewed a lock */
-	bool is_unassigned;		/* it should have taken this partition too, and has not */
-	bool has_moved_on;		/* it reads only other topics now */
+	bool is_unassigned;		/* the group should have taken this partition too, and has not */
+	bool has_moved_on;		/* the group reads only other topics now */
 	bool has_owner;			/* a member has the partition */
-	bool has_consumer;		/* that, or somebody commits without being a member */
+	bool has_consumer;		/* has_owner, or somebody commits without being a member */
 	bool is_deserted;		/* the group has no member, and nobody has committed since it had one */
 	struct group_ending ending;	/* of a deserted group */
 	int32_t fruitless_runs;		/* of its consumers, since the offset has moved */
@@ -136,15 +137,15 @@ int64_t lag_recent_ms(int64_t window_ms);
 /* Whether the group needs a struct lag_progress. */
 bool lag_is_behind(const struct lag_input *in);
 void lag_progress_init(struct lag_progress *progress, const struct lag_input *in);
-/* Once a round, if the leader has responded. */
+/* Call this once a round, if the leader has responded. */
 void lag_progress_update(struct lag_progress *progress, const struct lag_input *in);
 /* Whether a member has the partition, or somebody else keeps committing or going back there. */
 bool lag_is_held(const struct lag_progress *progress, const struct lag_input *in);
 struct lag_summary lag_summarize(const struct lag_progress *progress, const struct lag_input *in,
 				 const struct lag_verdict *verdict);
-/* Instead of lag_progress_init(). */
+/* Initializes the progress from the summary that an earlier coordinator has left. */
 void lag_progress_inherit(struct lag_progress *progress, const struct lag_summary *summary, int64_t now_ms);
-/* Whether an earlier coordinator has found that, less than a window ago. */
+/* Whether an earlier coordinator has found this status, less than a window ago. */
 bool lag_has_inherited(const struct lag_progress *progress, const struct lag_input *in, enum lag_status status);
 /* Since when an earlier coordinator has seen the group wait for the open transaction; INT64_MAX: none has. */
 int64_t lag_inherited_wait_ms(const struct lag_progress *progress, const struct lag_input *in);
@@ -163,7 +164,7 @@ struct lag_probe_result {
 };
 
 bool lag_wants_probe(const struct lag_progress *progress, const struct lag_input *in);
-/* Whether a warning waits for it. */
+/* Whether a warning waits for the probe's result. */
 bool lag_is_probe_urgent(const struct lag_progress *progress, const struct lag_input *in);
 void lag_progress_probed(struct lag_progress *progress, const struct lag_probe_result *result, int64_t now_ms);
 

@@ -20,9 +20,9 @@ enum rebalance_cause {			/* in the order of their rows in proto/counters.def */
 	REBALANCE_JOINED,
 	REBALANCE_RETURNED,		/* a join of a process that had left without saying why */
 	REBALANCE_LEFT,
-	REBALANCE_POLL_INTERVAL,	/* it left, and gave that as its reason */
+	REBALANCE_POLL_INTERVAL,	/* a member left, and gave max.poll.interval.ms as its reason */
 	REBALANCE_SESSION_TIMEOUT,
-	REBALANCE_TIMEOUT,		/* it did not take its part in a rebalance */
+	REBALANCE_TIMEOUT,		/* a member did not take its part in a rebalance */
 	REBALANCE_SUBSCRIPTION,
 	REBALANCE_REQUESTED,		/* a classic member joined again for another reason */
 	REBALANCE_TOPICS,		/* no member is the cause of this one and the next */
@@ -44,7 +44,7 @@ struct rebalance {
 	int64_t duration_ms;		/* until the group was stable again; -1: it is not yet */
 	bool is_first;			/* of its rebalance */
 	bool was_last_member;
-	bool has_returned;		/* of LEFT: a later entry says so */
+	bool has_returned;		/* a later entry shows that the member which left is back */
 	struct rebalance *earlier;	/* of its group */
 	struct rebalance *older, *newer;	/* of all groups */
 	struct group *group;
@@ -58,11 +58,11 @@ struct rebalance_history {
 };
 
 void rebalance_note(struct group *g, const struct rebalance_event *event);
-/* The same once the write that this operation leaves has succeeded. The group need not exist before that. */
+/* Notes the event once the write that this operation leaves has succeeded. The group need not exist before that. */
 void rebalance_note_write(struct shard *s, struct str group, const struct rebalance_event *event);
-/* After that write was replayed, or has failed. */
+/* Call this after the write of rebalance_note_write() was replayed, or has failed. */
 void rebalances_written(struct shard *s, bool has_succeeded);
-/* The group is stable or empty. */
+/* Ends the rebalance of a group that is stable or empty. */
 void rebalances_end(struct group *g);
 /* For a consumer group or a streams group, whose state follows from those of its members. */
 void rebalances_end_if_stable(struct group *g);
@@ -74,24 +74,24 @@ void rebalance_describe(const struct rebalance_event *event, struct text *out);
 
 struct rebalance_churn {
 	int32_t rounds;			/* of members that went one after the other; 0: the group is calm */
-	int64_t period_ms;		/* since the first of those */
+	int64_t period_ms;		/* since the first of the rounds */
 	struct rebalance_event culprit;	/* the most frequent pair of a client and a cause; a view */
 	int32_t culprit_times;
 };
 
 /* Whether members keep dropping out of the group and coming back. window_ms is group.stall.warning.ms. */
 struct rebalance_churn rebalances_judge(const struct group *g, int64_t now_ms, int64_t window_ms);
-/* How many consumers in a row have started since then, and have failed or left the group empty. */
+/* How many consumers in a row have started since since_ms, and have failed or left the group empty. */
 int32_t rebalances_count_runs(const struct group *g, int64_t since_ms);
 
-struct group_ending {			/* of its last member; zero: not known */
+struct group_ending {			/* how a group's last member ended; zero: not known */
 	bool has_failed;		/* it has hung or died */
 	int32_t poll_interval_ms;
 	int64_t joined_ms, heard_ms;	/* monotonic */
 };
 
 struct group_ending rebalances_find_ending(const struct group *g);
-/* What to do about such a cause. */
+/* What an operator can do about rebalances with this cause. */
 const char *rebalance_advice(enum rebalance_cause cause);
 
 #endif

@@ -34,20 +34,20 @@ enum lag_rule {				/* the first one that holds decides */
 enum lag_wait {				/* what the group has before it; bits */
 	WAIT_NOTHING = 0,		/* as far as is known: markers and aborted records have offsets too */
 	WAIT_TRANSACTION = 1,
-	WAIT_STANDING = 2,		/* a record, and its offset has not moved for the grace period */
-	WAIT_MOVING = 4,		/* a record, and its offset has */
+	WAIT_STANDING = 2,		/* a record, and the group's offset has not moved for the grace period */
+	WAIT_MOVING = 4,		/* a record, and the group's offset has moved within the grace period */
 };
 
 struct lag_facts {			/* each period lasts until now, and is 0 if it is not so now */
 	enum lag_wait wait;
-	int64_t waited_ms;		/* by that record, or for that transaction */
+	int64_t waited_ms;		/* how long the record has waited, or the group for the transaction */
 	bool is_gone;			/* the last consumer has hung or died, and none has taken its place */
 	int64_t silent_ms;		/* the owner has sent no heartbeat */
 	int64_t unassigned_ms;
 	bool is_going_back;
 	int64_t idle_ms;		/* the owner has neither fetched further nor committed */
 	int64_t passed_over_ms;		/* the group has kept committing in the topic, and not advanced here */
-	bool is_losing_ground;		/* and has been for a window */
+	bool is_losing_ground;		/* the group has been losing ground for a window */
 	int64_t window_ms, limit_ms;	/* group.stall.warning.ms and delay.warning.ms */
 	int64_t transaction_limit_ms;	/* the topic's transaction.warning.ms; 0: it has none */
 };
@@ -55,7 +55,7 @@ struct lag_facts {			/* each period lasts until now, and is 0 if it is not so no
 /* The time that a restart may take. A fact is a warning once it has lasted so long. */
 int64_t lag_grace_ms(int64_t window_ms);
 enum lag_rule lag_decide(const struct lag_facts *facts);
-/* Not for RULE_NONE. */
+/* The problem that a rule reports. RULE_NONE is not allowed. */
 enum problem_code lag_rule_problem(enum lag_rule rule);
 
 #endif

@@ -95,7 +95,7 @@ void stall_forget(struct lag_progress *p, int64_t now_ms)
 
 static bool has_worked(const struct lag_progress *p, const struct lag_input *in)
 {
-	/* The earlier coordinator may have seen it go back or be passed over, which takes this one a while. */
+	/* The earlier coordinator may have seen a rewind or a passed-over partition, which takes time to see. */
 	if (lag_has_inherited(p, in, LAG_STUCK) && p->offset == p->inherited.offset)
 		return false;
 	return in->is_sharing_work || (p->furthest >= 0 && p->fetched > p->furthest);
@@ -129,7 +129,7 @@ void stall_add_facts(const struct lag_progress *p, const struct lag_input *in, s
 	facts->is_gone = p->is_gone;
 	facts->silent_ms = in->silent_ms;
 	facts->unassigned_ms = in->has_owner ? 0 : p->unassigned_for_ms;
-	/* The others outlast the restart of a consumer, but not its end. */
+	/* The other facts outlast the restart of a consumer, but not its end. */
 	if (in->now_ms - p->held_ms >= in->window_ms)
 		return;
 	facts->is_going_back = p->reading == READING_AGAIN || in->fruitless_runs >= FRUITLESS_RUNS_MIN;
@@ -154,7 +154,7 @@ bool stall_is_last_record(const struct lag_progress *p, const struct lag_input *
 		return false;
 	if (in->ending.has_failed || p->is_gone || p->idle_for_ms >= in->window_ms)
 		return false;
-	/* It may be a long job, and a leader of an earlier release does not tell that its lock is renewed. */
+	/* The record may be a long job, and a leader of an earlier release does not report renewed locks. */
 	if (in->is_shared)
 		return !in->ends->has_readers;
 	return p->reading != READING_STOPPED && p->reading != READING_AGAIN;

@@ -4,11 +4,11 @@
 
 #include "group/health/progress.h"
 
-/* The first step of a round. */
+/* Notes what the owner's fetches show. It is the first step of a round. */
 void stall_follow_reader(struct lag_progress *p, const struct lag_input *in);
-/* For a round in which the offset has not moved. */
+/* Extends the stall's periods by a round in which the offset has not moved. */
 void stall_count_time(struct lag_progress *p, const struct lag_input *in);
-/* The offset has moved, or nothing waits there. */
+/* Ends the stall, because the offset has moved or nothing waits there. */
 void stall_forget(struct lag_progress *p, int64_t now_ms);
 void stall_add_facts(const struct lag_progress *p, const struct lag_input *in, struct lag_facts *facts);
 /* Whether a fact is about to be a warning, if there is a record. */

@@ -69,7 +69,7 @@ static void add_log(struct lag_watch *watch, const struct log_key *key)
 	smap_add(&watch->logs, &ends->by_key, key_text(&ends->key));
 }
 
-/* Those of groups that merely lag must not keep one that may be stuck waiting. */
+/* Probes for groups that merely lag must not delay the probe for a group that may be stuck. */
 static void add_probe(struct lag_watch *watch, const struct group *g, const struct position *position)
 {
 	const struct lag_progress *progress = &position->observed->progress;

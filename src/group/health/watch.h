@@ -21,7 +21,7 @@ struct lag_probe {
 	struct log_key key;
 	int64_t committed, from;
 	bool reads_committed;
-	bool is_skipping;		/* an earlier one found nothing but markers and aborted records */
+	bool is_skipping;		/* an earlier probe found nothing but markers and aborted records */
 };
 
 struct lag_watch {
@@ -35,7 +35,7 @@ struct lag_watch {
 
 void lag_watch_init(struct lag_watch *watch, int64_t window_ms, uint64_t seed);
 void lag_watch_release(struct lag_watch *watch);
-/* NULL: no group reads it. */
+/* NULL: no group reads the partition. */
 struct log_ends *lag_watch_find(const struct lag_watch *watch, const struct log_key *key);
 
 void lag_watch_begin_pass(struct lag_watch *watch);
