@@ -37,7 +37,7 @@ struct tier_loader {
 	struct role_env *env;
 	const struct uuid *cluster_id;
 	struct tier_object *objects;
-	uint64_t uses;
+	uint64_t uses, uses_at_expiry;
 	uint64_t ready_bytes, loading_bytes;
 	uint32_t ready_n, loading_n;
 	uint64_t next_log_us;
@@ -61,6 +61,10 @@ static void remove_object(struct tier_object *o)
 	while (*link != o)
 		link = &(*link)->next;
 	*link = o->next;
+	if (o->state == OBJECT_READY) {
+		o->loader->ready_bytes -= o->memory_bytes;
+		o->loader->ready_n--;
+	}
 	free_request(o);
 	tier_manifest_release(&o->manifest);
 	tier_footer_release(&o->footer);
@@ -77,8 +81,6 @@ static void evict(struct tier_loader *l)
 				oldest = o;
 		if (!oldest)
 			return;
-		l->ready_bytes -= oldest->memory_bytes;
-		l->ready_n--;
 		remove_object(oldest);
 	}
 }
@@ -291,6 +293,30 @@ void tier_loader_add_manifest(struct tier_loader *l, const struct tier_manifest 
 	tier_manifest_copy(&o->manifest, m);
 	set_ready(o);
 	evict(l);
+}
+
+/* Whether the object is its partition's current manifest, or the footer of its last segment. */
+static bool is_newest(const struct tier_object *o, const struct meta_tier *node)
+{
+	if (!node)
+		return false;
+	if (o->key.kind == TIER_MANIFEST)
+		return tier_name_eq(o->key.name, tier_manifest_name(node));
+	return o->entry.end == node->end;
+}
+
+void tier_loader_expire(struct tier_loader *l,
+			const struct meta_tier *(*find_tier)(void *ctx, const struct uuid *topic_id, int32_t partition),
+			void *ctx)
+{
+	for (struct tier_object *o = l->objects, *next; o; o = next) {
+		next = o->next;
+		if (o->state != OBJECT_READY || o->users > 0 || o->last_use > l->uses_at_expiry)
+			continue;
+		if (!is_newest(o, find_tier(ctx, &o->key.topic_id, o->key.partition)))
+			remove_object(o);
+	}
+	l->uses_at_expiry = l->uses;
 }
 
 struct tier_loader *tier_loader_new(struct role_env *env, const struct uuid *cluster_id)

@@ -57,4 +57,12 @@ void tier_load_release(struct tier_load *load);
 /* Keeps a copy of a manifest that this process has just stored, which saves its download. */
 void tier_loader_add_manifest(struct tier_loader *l, const struct tier_manifest *m);
 
+/*
+ * Frees the objects that nobody has loaded since the previous call, or superseded manifests and those of deleted topics
+ * would fill the loader's memory. What a partition's next upload needs stays. find_tier may return NULL.
+ */
+void tier_loader_expire(struct tier_loader *l,
+			const struct meta_tier *(*find_tier)(void *ctx, const struct uuid *topic_id, int32_t partition),
+			void *ctx);
+
 #endif

@@ -14,6 +14,7 @@
 #define IDLE_TICK_US 2000000		/* while no topic was ever tiered */
 #define TICK_US_EACH 50			/* for each replica, if that is more: a scan takes under 1 % of a core */
 #define SOON_US_EACH 2			/* the same for a scan that a job or a replica has asked for */
+#define LOADER_EXPIRY_US 300000000	/* the cache keeps a run so long, and a read of it needs its footer */
 
 uint32_t tier_manifest_segments = TIER_MANIFEST_SEGMENTS;
 uint32_t tier_run_bytes = TIER_RUN_BYTES;
@@ -98,6 +99,10 @@ static void on_tick(struct loop_timer *timer)
 	restores_schedule(t);
 	tier_owner_tick(t);
 	tier_schedule_purges(t);
+	if (t->scanned_us >= t->loader_expiry_us) {
+		t->loader_expiry_us = t->scanned_us + LOADER_EXPIRY_US;
+		tier_loader_expire(t->loader, find_tier, t);
+	}
 }
 
 void tier_schedule_soon(struct tier *t)

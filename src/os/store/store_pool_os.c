@@ -2,6 +2,7 @@
 #include "os/store/store_pool_os.h"
 
 #include <errno.h>
+#include <malloc.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
@@ -29,6 +30,7 @@
 #define PROBE_PAUSE_SHARE 4		/* of how long something has hung, before it is tried again */
 #define SYNC_BYTES_PER_MS 10000		/* a file system may take longer after a large body */
 #define WATCH_US 100000
+#define TRIM_US 10000000
 #define HINT_HUNG "Check the file system of rsm.config.storage.root, or raise rsm.config.storage.root.timeout.ms."
 
 enum lane_kind { LANE_GET, LANE_PUT, LANE_OTHER, LANES };
@@ -89,6 +91,7 @@ struct pool {
 	struct loop_timer watch;
 	bool is_watching;
 	unsigned in_flight;
+	_Atomic uint64_t trimmed_us;
 };
 
 static void push(struct queue *queue, struct store_job *job)
@@ -387,6 +390,18 @@ static void end_job(struct thread *thread, int err)
 	}
 }
 
+/*
+ * Requests have large buffers for a short time. glibc keeps a freed buffer's pages while any block lies above it, in
+ * each of the threads' heaps, so the process would slowly grow to the sum of their peaks.
+ */
+static void trim_heaps_if_due(struct pool *pool)
+{
+	if (now_us() < pool->trimmed_us + TRIM_US)
+		return;
+	pool->trimmed_us = now_us();
+	malloc_trim(0);
+}
+
 static void *thread_main(void *arg)
 {
 	struct thread *thread = arg;
@@ -400,6 +415,7 @@ static void *thread_main(void *arg)
 		struct store_job *job = thread->job;
 
 		pthread_mutex_unlock(&pool->mutex);
+		trim_heaps_if_due(pool);
 		if (job->copy.action == STORE_LIST)
 			job->copy.list.entries = mem_alloc(job->copy.list.cap * sizeof(struct store_entry));
 		if (store_lists_versions(job->copy.action))
@@ -417,6 +433,7 @@ static void *thread_main(void *arg)
 		}
 	}
 	retire(thread);
+	trim_heaps_if_due(pool);
 	return NULL;
 }
 

@@ -565,6 +565,50 @@ Test(tier_reads, a_new_tier_process_starts_with_an_empty_cache)
 	down();
 }
 
+/* Whether the loader has had the manifest. It has it afterwards. */
+static bool had_manifest(struct tier_name name)
+{
+	struct tier_load load = { .done = NULL };
+	int err = tier_load_manifest(w.loader, &load, &w.logs[0].topic_id, 0, name, 0);
+
+	tier_load_release(&load);
+	run_for(SECOND_US, false);
+	return err == OK;
+}
+
+static void expire_loaded_objects(int times)
+{
+	for (int i = 0; i < times; i++)
+		tier_loader_expire(w.loader, find_tier, NULL);
+}
+
+Test(tier_reads, a_manifest_leaves_memory_once_it_is_superseded_and_unused)
+{
+	struct tier_load held = { .done = NULL };
+
+	up(11, (struct shape){ 1, 500, 50, 50, 5000, "10000000" });
+	struct tier_name name = tier_manifest_name(&w.tiers[0]);
+
+	read_all(1000, 10 * SECOND_US);
+	uint64_t live = mem_live();
+
+	expire_loaded_objects(2);
+	cr_assert_lt(mem_live(), live, "the footers of earlier segments go");
+	cr_assert(had_manifest(name), "the current manifest stays");
+	w.tiers[0].manifest_sequence++;
+	expire_loaded_objects(1);
+	cr_assert_eq(tier_load_manifest(w.loader, &held, &w.logs[0].topic_id, 0, name, 0), OK, "it was used lately");
+	expire_loaded_objects(2);
+	cr_assert(had_manifest(name), "it is in use");
+	tier_load_release(&held);
+	expire_loaded_objects(2);
+	cr_assert_not(had_manifest(name));
+	w.tiers[0].manifest_sequence--;
+	read_all(1000, 10 * SECOND_US);
+	cr_assert_eq(w.errors, 0);
+	down();
+}
+
 static void remove_name(void *ctx, const char *name)
 {
 	tier_file_path(ctx, "/d", name);
