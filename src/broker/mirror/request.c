@@ -6,19 +6,17 @@
 
 #include "base/assert.h"
 #include "base/be.h"
-#include "broker/forward.h"
+#include "broker/forward_reply.h"
 #include "broker/mirror/copier.h"
 #include "broker/own_request.h"
 #include "wire/kafka_error.h"
 #include "wire/reflect.h"
 
 #define HEAD_BYTES 12			/* id, version, listener, peer length */
-#define RESPONSE_HEAD_BYTES 13		/* length, id, status */
 #define FRAME_MAX (FORWARD_AGENT_MAX + FORWARD_HEAD_MAX)
 #define REQUESTS_MAX 64			/* of administrators, at once */
 #define ARENA_CHUNK (16U << 10)
 #define ARENA_MAX ((size_t)256 << 20)
-#define RESPONSE_BYTES_MAX ((size_t)100 << 20)
 
 struct peer {
 	struct mirror_process *process;
@@ -44,29 +42,8 @@ static void free_request(struct request *q)
 /* response NULL: the client's connection is closed. */
 void request_respond(struct request *q, const void *response)
 {
-	struct buf b;
-	size_t len;
-
-	buf_init(&b, RESPONSE_BYTES_MAX);
-	buf_be32(&b, 0);
-	buf_be64(&b, q->id);
-	buf_u8(&b, FORWARD_ANSWER);
-	buf_be32(&b, (uint32_t)q->correlation);
-	buf_u8(&b, 0);			/* the header's tags */
-	if (!response || wire_encode(q->api->response, 0, response, &b) != OK) {
-		b.bad = false;
-		b.len = RESPONSE_HEAD_BYTES;
-		b.p[RESPONSE_HEAD_BYTES - 1] = FORWARD_CLOSE;
-	}
-	be32_put(b.p, (uint32_t)b.len - 4);
-	if (q->peer) {
-		uint8_t *bytes = buf_steal(&b, &len);
-		struct net_piece piece = { .kind = NET_MEM, .mem = bytes, .len = len, .release = mem_free,
-					   .release_ctx = bytes };
-
-		q->process->env->net->calls->send(q->peer->conn, &piece, 1);
-	}
-	buf_release(&b);
+	if (q->peer)
+		forward_reply(q->process->env->net, q->peer->conn, q->id, q->correlation, q->api->response, response);
 	free_request(q);
 }
 

@@ -1,6 +1,6 @@
 /* queries.c - PlanRestore and ListRestorePoints, each as a task. See restores.h. */
 #include "base/be.h"
-#include "broker/forward.h"
+#include "broker/forward_reply.h"
 #include "broker/tier/restore/restores.h"
 #include "broker/tier/restore/task.h"
 #include "broker/own_request.h"
@@ -9,8 +9,6 @@
 #include "wire/reflect.h"
 
 #define HEAD_BYTES 12			/* id, version, listener, peer length */
-#define RESPONSE_HEAD_BYTES 13		/* length, id, status */
-#define RESPONSE_BYTES_MAX ((size_t)100 << 20)
 #define QUERIES_MAX 4			/* each holds a point in memory, and has many requests in flight */
 
 struct restore_query {
@@ -25,31 +23,6 @@ struct restore_query {
 	void *request, *response;	/* without a response, the client's connection is closed */
 };
 
-static void send_response(const struct restore_query *q)
-{
-	struct net *net = q->task.t->env->net;
-	struct buf b;
-	size_t len;
-
-	buf_init(&b, RESPONSE_BYTES_MAX);
-	buf_be32(&b, 0);
-	buf_be64(&b, q->id);
-	buf_u8(&b, FORWARD_ANSWER);
-	buf_be32(&b, (uint32_t)q->correlation);
-	buf_u8(&b, 0);			/* the header's tags */
-	if (!q->response || wire_encode(q->api->response, 0, q->response, &b) != OK) {
-		b.bad = false;
-		b.len = RESPONSE_HEAD_BYTES;
-		b.p[RESPONSE_HEAD_BYTES - 1] = FORWARD_CLOSE;
-	}
-	be32_put(b.p, (uint32_t)b.len - 4);
-	uint8_t *p = buf_steal(&b, &len);
-
-	net->calls->send(
-		q->conn,
-		&(struct net_piece){ .kind = NET_MEM, .mem = p, .len = len, .release = mem_free, .release_ctx = p }, 1);
-}
-
 static void end_query(struct restore_task *task)
 {
 	struct restore_query *q = (struct restore_query *)task, **link = &task->t->queries;
@@ -59,7 +32,7 @@ static void end_query(struct restore_task *task)
 		link = &(*link)->next;
 	*link = q->next;
 	if (q->conn)
-		send_response(q);
+		forward_reply(net, q->conn, q->id, q->correlation, q->api->response, q->response);
 	net->calls->frame_free(net, q->frame);
 	arena_release(&q->arena);
 	mem_free(q);
