@@ -61,6 +61,7 @@ class Broker:
         self.process = None
         self.frozen = False
         self.role_kills = 0
+        self.log_start = 0
 
     def plaintext_settings(self):
         return {"listeners": f"PLAINTEXT://{self.address}"}
@@ -79,6 +80,7 @@ class Broker:
         for name, value in self.settings.items():
             command += ["--set", f"{name}={value}"]
         with open(self.log_path, "ab") as log:
+            self.log_start = log.tell()
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stderr=log, start_new_session=True)
         if wait:
             self.wait_serving()
@@ -88,6 +90,15 @@ class Broker:
         wait_for(f"broker {self.id} lists {brokers} brokers",
                  lambda: not self.running() or broker_count(self.host, self.port) >= brokers, 60)
         assert self.running(), self.log()[-3000:]
+
+    def wait_for_all_processes(self):
+        """One worker is enough for a response, so a test could otherwise look for a process that is still starting."""
+        def all_serve():
+            with open(self.log_path, "rb") as log:
+                log.seek(self.log_start)
+                return b'role=supervisor msg="serving"' in log.read()
+        if not {"log.output", "log.level"} & self.settings.keys():
+            wait_for(f"every process of broker {self.id} serves", lambda: not self.running() or all_serve(), 60)
 
     def running(self):
         return self.process is not None and self.process.poll() is None
@@ -173,6 +184,7 @@ class ReplicatedCluster:
                 broker.start(wait=False)
         for broker in self.brokers.values():
             broker.wait_serving(len(self.brokers))
+            broker.wait_for_all_processes()
         return self
 
     def add_broker(self):

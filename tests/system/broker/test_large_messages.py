@@ -72,5 +72,7 @@ def test_a_large_group_record_is_loaded_again(cluster):
     member = ("large", joined.generation_id, joined.member_id)
     until_served(group.SyncGroupRequest[0](*member, [(joined.member_id, bytes(70 * MIB))]))
     cluster.kill9("groups")
+    # A heartbeat succeeds while the groups are still being loaded.
+    assert ("large", "connect") in until_served(kafka.protocol.admin.ListGroupsRequest[0]()).groups
     until_served(group.HeartbeatRequest[0](*member))
     client.close()
