@@ -81,14 +81,16 @@ def open_files(pid):
 
 def wait_for(what, check, seconds=30.0):
     """Polls check() until it is true; the value."""
-    end = time.monotonic() + seconds
+    began = time.monotonic()
     while True:
         v = check()
         if v:
             return v
-        if time.monotonic() > end:
+        waited = time.monotonic() - began
+        if waited > seconds:
             raise AssertionError(f"not within {seconds} s: {what}")
-        time.sleep(0.02)
+        # Many checks start a program or log in over TLS. At a fixed short pause, each long wait would take half a core.
+        time.sleep(min(max(0.02, waited / 8), 0.2))
 
 
 def preload(folder, source, program):
