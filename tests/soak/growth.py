@@ -15,6 +15,10 @@ TOLERANCES = {"memory": MIB, "descriptors": 5, "files": 30, "bytes": 16 * MIB}
 SANITIZER_MEMORY_TOLERANCE = 8 * MIB
 
 
+def private_bytes(pid):
+    return int(re.search(r"RssAnon:\s*(\d+)", Path(f"/proc/{pid}/status").read_text())[1]) * 1024
+
+
 def levels(what, values):
     """One value for each third of the samples, which bursts and faults do not move."""
     n = len(values)
@@ -46,8 +50,7 @@ class Growth:
     def sample(self):
         for pid, name in self.processes.items():
             assert os.path.exists(f"/proc/{pid}"), f"{name} has ended, although it was not harmed"
-            status = Path(f"/proc/{pid}/status").read_text()
-            self.series["memory", name].append(int(re.search(r"RssAnon:\s*(\d+)", status)[1]) * 1024)
+            self.series["memory", name].append(private_bytes(pid))
             self.series["descriptors", name].append(len(os.listdir(f"/proc/{pid}/fd")))
         sizes = []
         for directory, _, names in os.walk(f"{self.cluster.dir}/volumes", followlinks=True):
