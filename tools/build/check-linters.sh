@@ -82,11 +82,13 @@ grep -vxFf "$work/exempt" "$work/all" | sort | while read -r file; do
 	[ -f "$file" ] && echo "$file" >>"$work/$(language_of "$file")"
 done
 status=0 ruff_missing=no
-[ ! -f "$work/c" ] || run_clang_tidy || status=1
+# The other linters use one core each, so they run beside clang-tidy.
+{ [ ! -f "$work/c" ] || run_clang_tidy; } & tidy=$!
 [ $# -gt 0 ] || tools/build/check-format.py || status=1
 [ ! -f "$work/shell" ] || run_shellcheck || status=1
 [ ! -f "$work/python" ] || run_ruff || status=1
 [ ! -f "$work/python" ] || run_mypy || status=1
+wait $tidy || status=1
 if [ $status = 0 ] && [ $ruff_missing = yes ]; then
 	echo "ruff $RUFF_VERSION could not be installed from PyPI; the other linters found nothing"
 	status=77
