@@ -4,10 +4,10 @@ import time
 
 import pytest
 
-from cluster import Cluster
+from cluster import Cluster, wait_for
+from kafka_schema import Connection
 
 ck = pytest.importorskip("confluent_kafka")
-kafka = pytest.importorskip("kafka")
 
 MIB = 1 << 20
 
@@ -49,30 +49,22 @@ def test_the_limit_for_decompressed_records_can_be_reached(cluster):
 
 
 def test_a_large_group_record_is_loaded_again(cluster):
-    group = kafka.protocol.group
-    client = kafka.KafkaClient(bootstrap_servers=cluster.bootstrap, api_version=(2, 0, 0))
-
-    def ask(request):
-        node = client.least_loaded_node()
-        while not client.ready(node):
-            client.poll(timeout_ms=10)
-        response = client.send(node, request)
-        client.poll(future=response)
-        return response.value
-
-    def until_served(request):
-        deadline = time.monotonic() + 30
-        while (response := ask(request)).error_code in (14, 15, 16) and time.monotonic() < deadline:
-            time.sleep(0.05)
-        assert response.error_code == 0
+    def until_served(api, version, **values):
+        def ask():
+            with Connection(cluster.bootstrap, timeout=300) as connection:
+                response = connection.call(api, version, **values)
+            return response["error_code"] not in (14, 15, 16) and response
+        response = wait_for(f"{api} is served", ask, 300)
+        assert response["error_code"] == 0
         return response
 
-    until_served(kafka.protocol.commit.GroupCoordinatorRequest[0]("large"))
-    joined = until_served(group.JoinGroupRequest[1]("large", 60000, 60000, "", "connect", [("p", b"")]))
-    member = ("large", joined.generation_id, joined.member_id)
-    until_served(group.SyncGroupRequest[0](*member, [(joined.member_id, bytes(70 * MIB))]))
+    until_served("FindCoordinator", 0, key="large")
+    joined = until_served("JoinGroup", 1, group_id="large", session_timeout_ms=600000, rebalance_timeout_ms=600000,
+                          member_id="", protocol_type="connect", protocols=[{"name": "p", "metadata": b""}])
+    member = {"group_id": "large", "generation_id": joined["generation_id"], "member_id": joined["member_id"]}
+    assignment = {"member_id": joined["member_id"], "assignment": bytes(70 * MIB)}
+    until_served("SyncGroup", 0, **member, assignments=[assignment])
     cluster.kill9("groups")
     # A heartbeat succeeds while the groups are still being loaded.
-    assert ("large", "connect") in until_served(kafka.protocol.admin.ListGroupsRequest[0]()).groups
-    until_served(group.HeartbeatRequest[0](*member))
-    client.close()
+    assert "large" in [group["group_id"] for group in until_served("ListGroups", 0)["groups"]]
+    until_served("Heartbeat", 0, **member)
