@@ -21,7 +21,7 @@
 /* What others have done to the destination since the commit of its progress. */
 struct other_writers {
 	bool may_have_added;
-	bool has_unknown_rows;		/* it has grown, by commits whose snapshots have expired */
+	bool has_unknown_commits;	/* snapshots have expired that may have been a sink's */
 	char sink_group[CHANNEL_NAME_MAX];	/* of Iceberg's sink, if that has committed; otherwise "" */
 	int64_t sink_sequence;		/* of its last commit */
 };
@@ -77,6 +77,8 @@ struct destination_calls {
 	int (*prepare)(struct channel *ch);
 	/* Before a start at a group's offsets: whether the destination has all that they cover. May be NULL. */
 	int (*check_takeover)(struct channel *ch, const char *group);
+	/* After a load() that has found `has_unknown_commits`: clears that flag if no sink has made any of them. */
+	int (*check_expired)(struct channel *ch);
 	/* Before a delivery, while no file is open: calls rows_set_columns(). */
 	int (*bind)(struct channel *ch);
 	/* Stores these columns in place of those that came from values, and binds again. No file is open. */

@@ -9,7 +9,7 @@ src_channel_libchannel_a_SOURCES = %D%/ports.h %D%/source.h %D%/key_template.c %
 	%D%/resume/start.c %D%/resume/takeover.c \
 	%D%/iceberg/table.c %D%/iceberg/table.h %D%/iceberg/append.c %D%/iceberg/maintenance.c \
 	%D%/iceberg/metadata.c %D%/iceberg/metadata.h %D%/iceberg/expiry.c %D%/iceberg/expiry.h %D%/iceberg/stored.c \
-	%D%/iceberg/snapshot.c %D%/iceberg/letters_tag.c %D%/iceberg/sink.c %D%/iceberg/names.c
+	%D%/iceberg/snapshot.c %D%/iceberg/letters_tag.c %D%/iceberg/sink.c %D%/iceberg/names.c %D%/iceberg/writers.c
 src_channel_libchannel_a_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS)
 
 sbin_PROGRAMS += moldau-channel

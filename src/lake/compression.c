@@ -101,10 +101,10 @@ static size_t next_piece_bytes(const struct buf *out)
 }
 
 /* Bytes after the stream are accepted: some writers leave a part of zlib's checksum there. */
-static bool expand_deflate(struct bytes block, struct buf *out)
+static bool expand_deflate(int window, struct bytes block, struct buf *out)
 {
 	z_stream z = { .next_in = (Bytef *)block.p, .avail_in = (uInt)block.len };
-	int result = inflateInit2(&z, WINDOW_RAW);
+	int result = inflateInit2(&z, window);
 
 	while (result == Z_OK && next_piece_bytes(out) > 0) {
 		z.avail_out = (uInt)next_piece_bytes(out);
@@ -114,6 +114,11 @@ static bool expand_deflate(struct bytes block, struct buf *out)
 	}
 	inflateEnd(&z);
 	return result == Z_STREAM_END;
+}
+
+bool compression_expand_gzip(struct bytes block, struct buf *out)
+{
+	return expand_deflate(WINDOW_GZIP, block, out);
 }
 
 bool compression_expand_zstd(struct bytes block, struct buf *out)
@@ -162,7 +167,7 @@ static bool expand_snappy(struct bytes block, struct buf *out)
 bool compression_expand_avro(struct str codec, struct bytes block, struct buf *out)
 {
 	if (str_is(codec, "deflate"))
-		return expand_deflate(block, out);
+		return expand_deflate(WINDOW_RAW, block, out);
 	if (str_is(codec, "zstandard"))
 		return compression_expand_zstd(block, out);
 	if (str_is(codec, "snappy"))

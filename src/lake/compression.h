@@ -16,6 +16,7 @@ void compressor_release(struct compressor *compressor);
 
 /* Appends a block of Avro's codec of this name. False: it is unknown, the block is damaged, or `out` is full. */
 bool compression_expand_avro(struct str codec, struct bytes block, struct buf *out);
+bool compression_expand_gzip(struct bytes block, struct buf *out);
 bool compression_expand_zstd(struct bytes block, struct buf *out);
 
 #endif

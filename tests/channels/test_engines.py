@@ -148,6 +148,20 @@ def test_the_manuals_steps_make_a_table_with_holes_safe(warehouse, cluster, name
     assert read_numbers(warehouse.trino, table) == list(range(21))
 
 
+def test_upkeep_while_the_channel_is_stopped_needs_no_operator(warehouse, cluster, name, start):
+    table, channel = f"db.{name}", start()
+    deliver(cluster, channel, 0, 10)
+    channel.stop()
+    for n in range(3):
+        warehouse.spark(f"DELETE FROM {table} WHERE n = {n}")
+    for step in "rewrite_data_files", "Spark's expire_snapshots":
+        list_upkeep(warehouse, table, -60)[step]()
+    assert len(warehouse.spark(f"SELECT snapshot_id FROM {table}.snapshots")) == 1
+    produce(cluster.bootstrap, name, numbered(10, 20))
+    channel.start().wait_rows(20, 120)
+    assert read_numbers(warehouse.spark, table) == list(range(3, 20))
+
+
 def test_a_table_that_is_replaced_by_its_copy_gets_no_row_twice(warehouse, cluster, name, start):
     table, channel = f"db.{name}", start()
     deliver(cluster, channel, 0, 10)

@@ -286,6 +286,24 @@ static bool is_referenced(int64_t id)
 	return false;
 }
 
+/* A catalog keeps the earlier versions of the metadata. The model has only what an expiry is about to lose. */
+static void log_metadata(void)
+{
+	if (!json_object_get(world.table, "metadata-log"))
+		json_object_set_new(world.table, "metadata-log", json_array());
+	json_t *log = json_object_get(world.table, "metadata-log");
+	json_t *version = json_pack("{sO}", "snapshots", get_snapshots());
+	json_t *url = json_sprintf("s3://catalog/%zu.metadata.json", json_array_size(log));
+	struct buf content;
+
+	buf_init(&content, INT32_MAX);
+	json_put(&content, version, JSON_COMPACT);
+	bucket_store(json_string_value(url), bytes_of_buf(&content));
+	json_array_append_new(log, json_pack("{so}", "metadata-file", url));
+	buf_release(&content);
+	json_decref(version);
+}
+
 static void expire(bool (*is_chosen)(const json_t *snapshot, const json_t *ancestors, int64_t sequence),
 		   int64_t sequence)
 {
@@ -298,6 +316,7 @@ static void expire(bool (*is_chosen)(const json_t *snapshot, const json_t *ances
 		.due_ms = world.now_ms + draw((uint32_t)world.settings.removal_delay_ms / 2),
 	};
 
+	log_metadata();
 	for (size_t i = json_array_size(snapshots); i-- > 0;) {
 		json_t *snapshot = json_array_get(snapshots, i);
 

@@ -153,7 +153,7 @@ static json_t *make_request(struct channel *ch, const struct append *append)
 	json_object_set_new(summary, key, progress_format_summary(&ch->next));
 	json_t *properties = json_pack("{so}", key, format_progress(ch, identity, false));
 
-	table_add_row_count(ch, summary, properties);
+	writers_add_row_count(ch, summary, properties);
 	/* Setting the branch replaces it whole, with the retention that its owner has given it. */
 	json_t *main_branch = json_object_get(json_object_get(table->metadata, "refs"), "main");
 	json_t *move = json_pack("{ss ss ss sI}", "action", "set-snapshot-ref", "ref-name", "main", "type", "branch",

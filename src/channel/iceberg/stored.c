@@ -8,7 +8,6 @@
 #include <stdio.h>
 
 #include "auth/json.h"
-#include "base/conf.h"
 #include "base/minmax.h"
 #include "base/mutant.h"
 #include "base/strings.h"
@@ -17,7 +16,6 @@
 
 #define REPLACED_PREFIX "moldau.replaced."	/* and a delivery: the table was replaced after that one */
 #define REPLACED_KEY_BYTES (sizeof REPLACED_PREFIX + PROGRESS_ID_BYTES)
-#define ROWS_PREFIX "moldau.rows."		/* and a name: "DELIVERY:ROWS" of the table after its last commit */
 #define COMMITS_DURING_COPY_MAX 1000
 
 /* ---- the channel's own ---- */
@@ -254,62 +252,7 @@ static int find_in_history(struct channel *ch, const json_t *table, const char *
 	return OK;
 }
 
-/* ---- other writers ---- */
-
-void table_add_row_count(const struct channel *ch, const json_t *summary, json_t *properties)
-{
-	const char *rows = json_member_str(summary, "total-records").p;
-	char key[PROGRESS_KEY_BYTES];
-
-	(void)snprintf(key, sizeof key, ROWS_PREFIX "%s", ch->destination->progress_name);
-	if (rows)
-		json_object_set_new(properties, key, json_sprintf("%s:%s", ch->next.delivery, rows));
-}
-
-/* After the commit of that progress. Release 0.7.0 has left no count, so only the channel's own rows are known. */
-static int64_t read_row_count(const json_t *table, const char *name, const struct progress *progress)
-{
-	char key[PROGRESS_KEY_BYTES];
-	int64_t rows;
-
-	(void)snprintf(key, sizeof key, ROWS_PREFIX "%s", name);
-	struct str rest = json_member_str(json_object_get(table, "properties"), key);
-
-	if (!str_skip_prefix(&rest, progress->delivery) || !str_skip_prefix(&rest, ":"))
-		return progress->rows;
-	return conf_parse_int(rest, &rows) ? rows : progress->rows;
-}
-
-static void find_other_writers(const json_t *table, const char *name, const char *key, const json_t *ignored,
-			       struct stored *ret)
-{
-	struct other_writers *others = &ret->others;
-	const json_t *snapshot = metadata_find_snapshot(table, metadata_get_current_id(table));
-
-	if (metadata_get_progress(snapshot, key).len >= 0)
-		return;
-	json_t *history = metadata_list_history(table);
-
-	for (size_t i = 0; i < json_array_size(history); i++) {
-		snapshot = json_array_get(history, i);
-		if (metadata_get_progress(snapshot, key).len >= 0)
-			break;
-		if (!others->sink_group[0])
-			sink_note_commit(snapshot, ignored, others);
-		others->may_have_added |= !str_is(metadata_get_progress(snapshot, "operation"), "replace");
-	}
-	json_decref(history);
-	if (metadata_get_progress(snapshot, key).len >= 0 || ret->progress.number == 0)
-		return;
-	/* Nothing has expired but the channel's own snapshots. */
-	if (metadata_get_number(snapshot, "parent-snapshot-id", NO_SNAPSHOT) == ret->progress.snapshot_id)
-		return;
-	int64_t rows_before = read_row_count(table, name, &ret->progress);
-
-	others->may_have_added = true;
-	if (ret->channels_n == 1 && !ret->progress.other_sinks)
-		others->has_unknown_rows = metadata_count_rows(snapshot) > rows_before;
-}
+/* ---- rows without a progress ---- */
 
 /* A mirror may put a prefix and a dot before a topic's name. */
 static bool may_be_copy_of(const char *topic, const char *original)
@@ -384,12 +327,7 @@ int table_find_progress(struct channel *ch, const json_t *metadata, struct store
 	int err = find_in_history(ch, metadata, key, &last, ret);
 
 	progress_release(&last);
-	json_t *ignored = json_object();
-
-	json_object_update(ignored, ch->other_sinks);
-	json_object_update(ignored, ret->progress.other_sinks);
-	find_other_writers(metadata, name, key, ignored, ret);
-	json_decref(ignored);
+	writers_find(ch, metadata, name, ret);
 	if (ret->progress.number == 0 && ret->rows != 0 && (ret->channels_n == 0 || ret->lost_series[0]))
 		ret->has_channel_rows = metadata_has_rows_with_column(metadata, ROWS_OFFSET_COLUMN);
 	if (err == OK && ret->progress.number == 0 && may_have_records(metadata, ch->settings->topic, ret))

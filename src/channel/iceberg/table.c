@@ -363,6 +363,7 @@ struct destination *iceberg_destination_new(void)
 		.note_replacement = table_note_replacement,
 		.prepare = create_table,
 		.check_takeover = table_check_sink,
+		.check_expired = writers_check_expired,
 		.bind = bind_table,
 		.evolve = evolve_table,
 		.add_file = table_add_file,

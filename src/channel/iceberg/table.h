@@ -34,6 +34,7 @@ struct table {
 	unsigned names_used;		/* by those, and by its manifests and lists */
 
 	int64_t tag_retry_ms;		/* letters_tag.c: it does not list the dead letters before */
+	int64_t doubted_snapshot_id;	/* writers.c: a sink may have made an expired ancestor of this snapshot */
 
 	struct freed_file *freed;	/* maintenance.c: by ascending time */
 	size_t freed_n, freed_capacity;
@@ -70,12 +71,19 @@ json_t *names_strip_columns(const json_t *columns);
 
 /* One attempt. *ret starts zeroed. Returns a bucket's error, or E_BAD for a damaged progress, with ch->why. */
 int table_find_progress(struct channel *ch, const json_t *metadata, struct stored *ret);
-/* Adds the property that has the table's number of rows after the commit of ch->next. */
-void table_add_row_count(const struct channel *ch, const json_t *summary, json_t *properties);
 /* The `note_replacement` of channel_in.h. */
 void table_note_replacement(struct channel *ch, const struct progress *last);
 /* The `inherit` of channel_in.h. */
 int table_inherit(struct channel *ch, bool only_by_id);
+
+/* ---- writers.c ---- */
+
+/* Adds the property that has the table's number of rows after the commit of ch->next. */
+void writers_add_row_count(const struct channel *ch, const json_t *summary, json_t *properties);
+/* Sets ret->others. *ret has the progress of this name, and the number of channels. */
+void writers_find(const struct channel *ch, const json_t *table, const char *name, struct stored *ret);
+/* The `check_expired` of channel_in.h. */
+int writers_check_expired(struct channel *ch);
 
 /* ---- snapshot.c ---- */
 

@@ -216,7 +216,7 @@ bool plan_is_answered(const struct channel *ch, const char *token)
 	return str_skip_prefix(&given, token) && (given.len == 0 || str_is(given, DECIDED_SUFFIX));
 }
 
-static bool is_decided(const struct plan *plan)
+bool plan_is_decided(const struct plan *plan)
 {
 	for (size_t i = 0; i < plan->n; i++)
 		if (count_unknown(&plan->ranges[i]) > 0)
@@ -236,13 +236,13 @@ int plan_ask(struct channel *ch, struct plan *plan, const char *token)
 	bool is_answered = plan_is_answered(ch, token);
 
 	/* A fact may be gone since the operator saw the plan. A position that was harmless then would count now. */
-	if (is_answered && strcmp(ch->settings->resume_token, token) != 0 && !is_decided(plan))
+	if (is_answered && strcmp(ch->settings->resume_token, token) != 0 && !plan_is_decided(plan))
 		is_answered = false;
 	int err = is_answered ? choose_positions(ch, plan) : E_BAD;
 
 	if (err != E_BAD)
 		return err;
-	(void)snprintf(offered, sizeof offered, "%.55s%s", token, is_decided(plan) ? DECIDED_SUFFIX : "");
+	(void)snprintf(offered, sizeof offered, "%.55s%s", token, plan_is_decided(plan) ? DECIDED_SUFFIX : "");
 	plan_offer_token(ch, offered);
 	ch->status.resume_plan = format_plan(ch, plan);
 	return E_BAD;

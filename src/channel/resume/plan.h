@@ -37,6 +37,7 @@ struct plan {				/* starts zeroed */
 int plan_begin(struct channel *ch, struct plan *ret);
 void plan_release(struct plan *plan);
 void plan_make_new_start(struct plan *plan, const char *basis);
+bool plan_is_decided(const struct plan *plan);
 /* Whether the settings have this token. */
 bool plan_is_answered(const struct channel *ch, const char *token);
 /*

@@ -173,8 +173,8 @@ static int suspend(struct channel *ch)
 {
 	if (!ch->others.sink_group[0])
 		return status_refuse(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_HAS_ROWS,
-				     "the table has got rows since the channel's last commit, by snapshots that have "
-				     "expired. Records of %s may be among them",
+				     "others have committed to the table after the channel, and their snapshots have "
+				     "expired. A connector may have added records of %s",
 				     ch->settings->topic);
 	return status_refuse(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_HAS_ROWS,
 			     "Kafka Connect has written to the table since the channel's last commit, as the group %s",
@@ -225,6 +225,21 @@ static int judge_sink(struct channel *ch, const struct other_group *group, int r
 	return ignore_sink(ch);
 }
 
+static int judge_expired_commits(struct channel *ch)
+{
+	struct plan plan;
+	int err = begin_plan(ch, &plan);
+	bool has_nothing_to_double = plan_is_decided(&plan);
+
+	plan_release(&plan);
+	if (err != OK || has_nothing_to_double)
+		return err;
+	err = ch->destination->calls->check_expired(ch);
+	if (err != OK || !ch->others.has_unknown_commits)
+		return err;
+	return ask_operator(ch, &(struct other_group){ 0 });
+}
+
 int takeover_check(struct channel *ch)
 {
 	struct other_group group = { 0 };
@@ -238,8 +253,8 @@ int takeover_check(struct channel *ch)
 		return err;
 	if (ch->others.sink_group[0])
 		err = judge_sink(ch, &group, read_group(ch, ch->others.sink_group, &group));
-	else if (ch->others.has_unknown_rows && !ch->has_opened)
-		err = ask_operator(ch, &group);
+	else if (ch->others.has_unknown_commits && !ch->has_opened)
+		err = judge_expired_commits(ch);
 	mem_free(group.offsets);
 	return err;
 }

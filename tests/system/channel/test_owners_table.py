@@ -1,5 +1,6 @@
 """A table that its owner has made or changes: its columns, its rules for writers, and a connector that takes turns."""
 
+import gzip
 import json
 import time
 
@@ -204,6 +205,44 @@ def test_rows_of_expired_snapshots_are_doubled_only_if_that_is_allowed(cluster, 
     assert lake.count_rows("db.t") == 1
     channel.restart({"resume.offsets": None, **answer}).wait_rows(rows - is_new)
     assert lake.count_rows("db.t") == rows
+
+
+def log_metadata(lake, encode=bytes):
+    """A catalog does this at each commit."""
+    log = lake.tables["db.t"]["metadata-log"]
+    url = f"s3://lake/db/t/metadata/{len(log)}.metadata.json"
+    lake.contents[url] = encode(json.dumps(lake.table("db.t")).encode())
+    log.append({"metadata-file": url})
+
+
+@pytest.mark.parametrize("has_log", [False, True])
+def test_deleting_as_many_rows_does_not_hide_a_connectors_expired_turn(cluster, lake, start, has_log):
+    channel = start(f"hidden{has_log}", [VALUE])
+    let_connector_deliver(cluster, lake, channel)
+    lake.commit_same_files("db.t", {"operation": "delete", "total-records": "1"})
+    compaction = lake.commit_same_files("db.t", {})
+    if has_log:
+        log_metadata(lake)
+    expire_before(lake, compaction)
+    assert channel.start().wait_plan()["unknown"] == 7
+
+
+@pytest.mark.parametrize("fact", ["log", "count", "idle"])
+def test_upkeep_whose_snapshots_have_expired_needs_no_operator(cluster, lake, start, fact):
+    channel = start(f"upkeep-{fact}", [VALUE])
+    channel.wait_rows(1)
+    channel.stop()
+    for encode in bytes, gzip.compress:
+        if fact != "count":
+            lake.commit_same_files("db.t", {"operation": "delete", "total-records": "0"})
+        compaction = lake.commit_same_files("db.t", {})
+        if fact == "log":
+            log_metadata(lake, encode)
+            log_metadata(lake, lambda content: content[:100])
+        expire_before(lake, compaction)
+    if fact != "idle":
+        produce(cluster.bootstrap, channel.settings["topic"], [VALUE])
+    assert channel.start().wait_state("ACTIVE")["problems"] == []
 
 
 def test_a_rollback_does_not_bring_an_answer_back(cluster, lake, start):
