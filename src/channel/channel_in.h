@@ -21,6 +21,7 @@
 /* What others have done to the destination since the commit of its progress. */
 struct other_writers {
 	bool may_have_added;
+	int64_t added_ms;		/* no row was added later; 0: that is not known */
 	bool has_unknown_commits;	/* snapshots have expired that may have been a sink's */
 	char sink_group[CHANNEL_NAME_MAX];	/* of Iceberg's sink, if that has committed; otherwise "" */
 	int64_t sink_sequence;		/* of its last commit */

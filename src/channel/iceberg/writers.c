@@ -109,6 +109,9 @@ void writers_find(const struct channel *ch, const json_t *table, const char *nam
 			break;
 		if (!others->sink_group[0])
 			sink_note_commit(snapshot, ignored, others);
+		/* The oldest snapshot stands for those that have expired. */
+		if (!is_compaction(snapshot) || i + 1 == json_array_size(history))
+			others->added_ms = max(others->added_ms, metadata_get_number(snapshot, "timestamp-ms", 0));
 		others->may_have_added |= !is_compaction(snapshot);
 	}
 	bool has_other_topics = ret->channels_n > 1 || json_object_size(ignored) > 0;

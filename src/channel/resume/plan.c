@@ -33,6 +33,7 @@ int plan_begin(struct channel *ch, struct plan *ret)
 	int err = list_offsets(ch, SOURCE_EARLIEST, n, &starts);
 
 	*ret = (struct plan){ mem_alloc(n * sizeof *ret->ranges), n, .basis = "" };
+	ret->written_ms = max(ch->base.time_ms, ch->others.added_ms);
 	if (err == OK)
 		err = list_offsets(ch, SOURCE_LATEST, n, &ends);
 	for (size_t i = 0; err == OK && i < n; i++) {
@@ -128,7 +129,6 @@ static int find_given_offsets(struct channel *ch, const struct plan *plan, int64
 	return OK;
 }
 
-/* A time before all records is only another way to say "from the start". */
 static bool repeats_all_unknown(const struct plan *plan)
 {
 	bool has_unknown = false;
@@ -141,6 +141,22 @@ static bool repeats_all_unknown(const struct plan *plan)
 		has_unknown = true;
 	}
 	return has_unknown;
+}
+
+/*
+ * A position before all records may be only another way to say "from the start", which doubles them. It is right if the
+ * log begins after the destination has got its last record. E_BAD: the log begins earlier.
+ */
+static int check_log_is_newer(struct channel *ch, const struct plan *plan)
+{
+	struct offset_query *newer = NULL;
+	int err = plan->written_ms > 0 ? list_offsets(ch, plan->written_ms, plan->n, &newer) : E_BAD;
+
+	for (size_t i = 0; err == OK && i < plan->n; i++)
+		if (count_unknown(&plan->ranges[i]) > 0 && newer[i].offset != plan->ranges[i].start)
+			err = E_BAD;
+	mem_free(newer);
+	return err;
 }
 
 /* E_BAD: the answer does not decide the plan. */
@@ -165,7 +181,7 @@ static int choose_positions(struct channel *ch, struct plan *plan)
 	for (size_t i = 0; plan->assumes_high && i < plan->n; i++)
 		if (plan->ranges[i].chosen.next < plan->ranges[i].high.next)
 			return E_BAD;
-	return repeats_all_unknown(plan) ? E_BAD : OK;
+	return repeats_all_unknown(plan) ? check_log_is_newer(ch, plan) : OK;
 }
 
 void plan_apply(struct channel *ch, const struct plan *plan)

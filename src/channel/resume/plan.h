@@ -26,6 +26,7 @@ struct plan {				/* starts zeroed */
 	struct plan_range *ranges;	/* for each of the topic's partitions */
 	size_t n;
 	const char *basis;		/* a sentence on the facts, for the operator */
+	int64_t written_ms;		/* the destination has got no record later; 0: that is not known */
 	bool is_new_start;		/* the destination has no record of this topic, so any position is right */
 	bool assumes_high;		/* the rows that may be missing are those that the table's owner has removed */
 	bool revives_records;	/* the restore has brought back records that an earlier one had undone */

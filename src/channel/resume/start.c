@@ -127,6 +127,7 @@ static int make_plan(struct channel *ch, const struct stored *stored, struct pla
 	bool has_rows = stored->rows != 0;
 	int err = plan_begin(ch, ret);
 
+	ret->written_ms = stored->others.added_ms;
 	if (err == OK && !ch->settings->is_iceberg)
 		err = objects_find_any(ch, &has_rows);
 	if (err != OK)

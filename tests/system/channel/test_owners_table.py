@@ -245,6 +245,26 @@ def test_upkeep_whose_snapshots_have_expired_needs_no_operator(cluster, lake, st
     assert channel.start().wait_state("ACTIVE")["problems"] == []
 
 
+@pytest.mark.parametrize("has_old_record", [False, True])
+def test_a_time_before_all_records_is_taken_if_they_are_newer_than_the_rows(cluster, lake, start, has_old_record):
+    channel = start(f"early{has_old_record}", [VALUE])
+    channel.wait_rows(1)
+    channel.stop()
+    lake.commit_same_files("db.t", {}, has_parent=False)
+    lake.tables["db.t"]["properties"] = {}
+    if not has_old_record:
+        channel.settings["topic"] = "later"
+        cluster.moldau("topics", "create", "later")
+    produce(cluster.bootstrap, channel.settings["topic"], [VALUE])
+    channel.settings["name"] = f"new{has_old_record}"
+    channel.start().resume(1)
+    if has_old_record:
+        assert channel.wait_plan()["unknown"] == 2
+    else:
+        channel.wait_rows(1)
+    assert lake.count_rows("db.t") == 2 - has_old_record
+
+
 def test_a_rollback_does_not_bring_an_answer_back(cluster, lake, start):
     channel = start("answered", [VALUE])
     turn = let_connector_deliver(cluster, lake, channel)
