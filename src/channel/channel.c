@@ -131,7 +131,7 @@ static int open_channel(struct runner *r)
 	if (err != OK)
 		return err;
 	/* A commit would end an operator's token, so nothing is read before the check that may need it. */
-	if (r->doubts_history || has_new_topic || history_is_resumed(ch))
+	if (r->doubts_history || has_new_topic || ch->others.awaits_history || history_is_resumed(ch))
 		err = history_check(ch);
 	if (err != OK)
 		return err;

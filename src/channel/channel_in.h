@@ -24,6 +24,7 @@ struct other_writers {
 	int64_t added_ms;		/* no row was added later; 0: that is not known */
 	bool has_unknown_commits;	/* snapshots have expired that may have been a sink's */
 	char sink_group[CHANNEL_NAME_MAX];	/* of Iceberg's sink, if that has committed; otherwise "" */
+	bool awaits_history;		/* the topic has changed too, so history_check() makes one plan for both */
 	int64_t sink_sequence;		/* of its last commit */
 };
 
@@ -165,6 +166,8 @@ int scan_topic(struct channel *ch, struct source *source, int64_t *offsets, size
 
 /* Looks for each partition's last record. OK: the channel may go on. E_AGAIN: it is suspended, or cannot tell yet. */
 int history_check(struct channel *ch);
+/* Whether the topic's id, or the marks of a restore, show that ch->base is about another log. */
+int history_has_changed(struct channel *ch, bool *ret);
 /* Whether the settings resume a suspension of the present progress and topic. */
 bool history_is_resumed(const struct channel *ch);
 /* Whether another channel's progress is about this topic. It overwrites ch->next. */
@@ -179,7 +182,7 @@ void undone_give_up(struct progress *progress);
 
 /* ---- resume/takeover.c ---- */
 
-/* OK: ch->base has all of the topic's records that others have added to the destination. */
+/* OK: ch->base has all of the topic's records that others have added, or `awaits_history` is set. */
 int takeover_check(struct channel *ch);
 
 /* ---- resume/start.c ---- */

@@ -287,6 +287,9 @@ static json_t *format_log(const struct progress *base, const json_t *log, const 
 		/* Without a restore's end, the new log may share more than is known, and deliver that. */
 		if (i < plan->n && plan->ranges[i].restored_end != plan->ranges[i].shared && !plan->is_new_start)
 			delivered = INT64_MAX / 2;
+		/* A restore has taken the connector's offsets back, so nothing says how far it had got. */
+		if (plan->has_other_writer)
+			delivered = INT64_MAX / 2;
 		json_array_append_new(ends, json_pack("[II]", shared, delivered));
 	}
 	return json_pack("{sI so}", "generation", generation, "ends", ends);

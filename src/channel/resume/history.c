@@ -59,6 +59,8 @@ static int suspend(struct channel *ch, const struct findings *findings)
 {
 	const char *topic = ch->settings->topic;
 
+	if (ch->others.awaits_history && findings->diverged == 0)
+		return takeover_suspend(ch);
 	if (!uuid_eq(&ch->topic.id, &ch->base.topic_id))
 		return status_refuse(ch, CONCERN_HISTORY, CHANNEL_TOPIC_REPLACED,
 				     "the topic %s was created again or restored, and lacks the records that were "
@@ -154,6 +156,8 @@ static int continue_in_log(struct channel *ch, const struct group_view *group, c
 	make_token(ch, token);
 	if (err == OK)
 		err = divergence_find(ch, group, &plan);
+	if (err == OK && ch->others.awaits_history)
+		err = takeover_widen_plan(ch, &plan);
 	if (err == OK && !keep_all_positions(ch, &plan))
 		err = plan_ask(ch, &plan, token);
 	if (err == OK)
@@ -181,6 +185,16 @@ static bool has_new_marks(const struct channel *ch, const struct group_view *gro
 	return group->generation == ch->base.generation;
 }
 
+int history_has_changed(struct channel *ch, bool *ret)
+{
+	struct group_view group;
+	int err = group_read(ch, &group);
+
+	*ret = !uuid_eq(&ch->topic.id, &ch->base.topic_id) || has_new_marks(ch, &group);
+	group_release(&group);
+	return err == OK ? OK : status_fail(ch, CONCERN_START, CHANNEL_CLUSTER_UNAVAILABLE);
+}
+
 int history_check(struct channel *ch)
 {
 	struct group_view group;
@@ -196,7 +210,7 @@ int history_check(struct channel *ch)
 
 	if (err != OK)
 		err = status_fail(ch, CONCERN_GROUP, CHANNEL_CLUSTER_UNAVAILABLE);
-	else if (has_new_id || findings.diverged > 0 || has_new_marks(ch, &group))
+	else if (has_new_id || findings.diverged > 0 || has_new_marks(ch, &group) || ch->others.awaits_history)
 		err = continue_in_log(ch, &group, &findings);
 	if (err == OK) {
 		ch->has_checked_history = true;

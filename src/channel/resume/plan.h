@@ -18,6 +18,7 @@ struct plan_range {
 	bool is_kept;			/* nothing has happened to this partition, so no answer moves it */
 	int64_t shared;			/* below this, the log is known to be the one that the channel has read */
 	int64_t restored_end;		/* -1: no restore is known */
+	int64_t own_high;		/* with has_other_writer: `high` for the rows of the channel alone */
 	int64_t undone;			/* so many delivered offsets are known to have left the log */
 	struct position chosen;		/* by plan_ask() */
 };
@@ -29,6 +30,7 @@ struct plan {				/* starts zeroed */
 	int64_t written_ms;		/* the destination has got no record later; 0: that is not known */
 	bool is_new_start;		/* the destination has no record of this topic, so any position is right */
 	bool assumes_high;		/* the rows that may be missing are those that the table's owner has removed */
+	bool has_other_writer;		/* a connector may have got further than the channel */
 	bool revives_records;	/* the restore has brought back records that an earlier one had undone */
 };
 
@@ -72,5 +74,9 @@ int undone_note_rows(struct channel *ch, const struct plan *plan);
 
 /* Chooses the offsets of the group at which a new channel starts. */
 int takeover_choose_start(struct channel *ch, struct plan *plan);
+/* Raises the upper bounds of divergence_find() by what another writer may have delivered. */
+int takeover_widen_plan(struct channel *ch, struct plan *plan);
+/* Suspends the channel for that writer's rows. */
+int takeover_suspend(struct channel *ch);
 
 #endif

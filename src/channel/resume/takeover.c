@@ -5,6 +5,7 @@
  */
 #include <stdio.h>
 
+#include "base/minmax.h"
 #include "base/mutant.h"
 #include "base/strings.h"
 #include "channel/resume/plan.h"
@@ -104,8 +105,11 @@ int takeover_choose_start(struct channel *ch, struct plan *plan)
 static int take_over_again(struct channel *ch, const struct other_group *group)
 {
 	struct plan plan = { 0 };
-	int err = check_group(ch, group);
+	int err = history_has_changed(ch, &ch->others.awaits_history);
 
+	if (err != OK || ch->others.awaits_history)
+		return err;
+	err = check_group(ch, group);
 	if (err == OK)
 		err = begin_plan(ch, &plan);
 	if (err == OK) {
@@ -169,14 +173,16 @@ static void remember_ignored_sinks(struct channel *ch)
 	ch->next.other_sinks = json_copy(ch->other_sinks);
 }
 
-static int suspend(struct channel *ch)
+int takeover_suspend(struct channel *ch)
 {
+	enum concern concern = ch->others.awaits_history ? CONCERN_HISTORY : CONCERN_DESTINATION;
+
 	if (!ch->others.sink_group[0])
-		return status_refuse(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_HAS_ROWS,
+		return status_refuse(ch, concern, CHANNEL_DESTINATION_HAS_ROWS,
 				     "others have committed to the table after the channel, and their snapshots have "
 				     "expired. A connector may have added records of %s",
 				     ch->settings->topic);
-	return status_refuse(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_HAS_ROWS,
+	return status_refuse(ch, concern, CHANNEL_DESTINATION_HAS_ROWS,
 			     "Kafka Connect has written to the table since the channel's last commit, as the group %s",
 			     ch->others.sink_group);
 }
@@ -185,10 +191,13 @@ static int ask_operator(struct channel *ch, const struct other_group *group)
 {
 	char token[RESUME_TOKEN_BYTES];
 	struct plan plan;
-	int err = begin_plan(ch, &plan);
+	int err = history_has_changed(ch, &ch->others.awaits_history);
 
+	if (err != OK || ch->others.awaits_history)
+		return err;
+	err = begin_plan(ch, &plan);
 	plan.basis = "The other writer's offsets are not known, or the table may lack records below them.";
-	bool is_decided = err == OK && group->has_offsets && has_same_topic(ch) && check_group(ch, group) == OK;
+	bool is_decided = err == OK && group->has_offsets && check_group(ch, group) == OK;
 
 	if (is_decided) {
 		status_clear(ch, CONCERN_START);
@@ -201,13 +210,11 @@ static int ask_operator(struct channel *ch, const struct other_group *group)
 	if (err == OK)
 		err = plan_ask(ch, &plan, token);
 	if (err == OK) {
-		if (!has_same_topic(ch))
-			undone_give_up(&ch->next);
 		plan_apply(ch, &plan);
 		err = delivery_commit(ch);
 	}
 	plan_release(&plan);
-	return err == E_BAD ? suspend(ch) : err;
+	return err == E_BAD ? takeover_suspend(ch) : err;
 }
 
 static int judge_sink(struct channel *ch, const struct other_group *group, int read_result)
@@ -257,4 +264,39 @@ int takeover_check(struct channel *ch)
 		err = judge_expired_commits(ch);
 	mem_free(group.offsets);
 	return err;
+}
+
+/* ---- another writer's turn, and a changed topic ---- */
+
+/* Before a restore, the writer has delivered at most all restored records. After it, its group says how far it got. */
+static int64_t find_writers_limit(const struct other_group *group, const struct plan *plan, size_t partition)
+{
+	const struct plan_range *range = &plan->ranges[partition];
+
+	if (!group->has_offsets || group->has_members)
+		return range->end;
+	if (range->restored_end < 0 && !plan->is_new_start)
+		return range->end;
+	return min(max(range->restored_end, group->offsets[partition]), range->end);
+}
+
+int takeover_widen_plan(struct channel *ch, struct plan *plan)
+{
+	struct other_group group = { 0 };
+	int err = ch->others.sink_group[0] ? read_group(ch, ch->others.sink_group, &group) : OK;
+
+	plan->has_other_writer = true;
+	for (size_t i = 0; i < plan->n; i++) {
+		struct plan_range *range = &plan->ranges[i];
+		int64_t limit = find_writers_limit(&group, plan, i);
+
+		range->own_high = range->high.next;
+		if (limit <= range->high.next)
+			continue;
+		range->high = position_at(limit, range->epoch);
+		range->is_kept = false;
+		plan->basis = "The topic has changed, and another writer may have got further than the channel.";
+	}
+	mem_free(group.offsets);
+	return err == OK || err == E_PERM ? OK : status_fail(ch, CONCERN_START, CHANNEL_CLUSTER_UNAVAILABLE);
 }

@@ -96,10 +96,15 @@ static int find_aborted(struct channel *ch, const struct plan *plan, json_t *off
 
 /* ---- the progress ---- */
 
+static int64_t find_tail(const struct plan *plan, const struct plan_range *range)
+{
+	return min(range->chosen.next, plan->has_other_writer ? range->own_high : range->high.next);
+}
+
 static void add_tails(const struct channel *ch, const struct plan *plan, json_t *offsets)
 {
 	for (size_t i = 0; i < max(plan->n, ch->base.positions_n); i++) {
-		int64_t first = i < plan->n ? min(plan->ranges[i].chosen.next, plan->ranges[i].high.next) : 0;
+		int64_t first = i < plan->n ? find_tail(plan, &plan->ranges[i]) : 0;
 
 		if (first <= progress_get_position(&ch->base, i).last || plan->revives_records)
 			add_offsets(offsets, i, first, NO_LAST);

@@ -97,6 +97,32 @@ def test_the_points_ends_decide_whatever_the_answer_and_the_timestamps_are(tiere
         assert "undone_rows" not in channel.restart({}).wait_state("ACTIVE")
 
 
+@pytest.mark.parametrize("has_offsets", [True, False])
+def test_a_connectors_turn_does_not_hide_what_a_restore_has_undone(tiered, channels, has_offsets):
+    cluster = tiered(settings=FAST)
+    cluster.create_topic("orders", partitions=1)
+    with LakeMock() as lake:
+        produce(cluster.bootstrap, "orders", numbered(0, 10))
+        point = make_point(cluster)
+        produce(cluster.bootstrap, "orders", numbered(10, 13))
+        channel = start_table(cluster, lake, channels)
+        channel.wait_rows(13)
+        channel.stop()
+        lake.commit_same_files("db.t", {"operation": "append", "kafka.connect.offsets.control-iceberg.connect-a": "{}"})
+        wait_backed_up(cluster)
+        cluster.moldau("topics", "restore", "orders", "--at", point, "--yes")
+        if has_offsets:
+            cluster.moldau("groups", "reset", "connect-a", "--topic", "orders", "--to-earliest")
+        produce(cluster.bootstrap, "orders", numbered(13, 18))
+        assert count_offsets(channel.start().wait_plan()) == ([10, 0, 5, 3] if has_offsets else [10, 5, 0, 3])
+        channel.settings["resume.allow.gaps"] = "true"
+        assert channel.resume(None).wait_state("ACTIVE")["undone_rows"].endswith("kafka_offset >= 10)")
+        produce(cluster.bootstrap, "orders", numbered(18, 19))
+        added = 6 if has_offsets else 1
+        channel.wait_rows(13 + added)
+        assert (lake.count_rows("db.t"), lake.count_values("db.t")["kafka_generation"]) == (13 + added, added)
+
+
 def test_a_second_restore_goes_further_back_and_a_third_leaves_the_choice_to_the_operator(tiered, channels):
     def take_back(point):
         wait_backed_up(cluster)
