@@ -270,7 +270,7 @@ void channel_run(const struct channel_settings *settings, const struct channel_p
 	ch->destination = settings->is_iceberg ? iceberg_destination_new() : s3_destination_new(settings);
 	reading_init(&ch->reading);
 	rows_init(&ch->rows, settings->key_template);
-	ch->other_sinks = json_object();
+	takeover_init(ch);
 	files_init(&ch->files);
 	status_report(ch);
 	for (unsigned failures = 0; !channel_is_stopping(ch); failures++) {

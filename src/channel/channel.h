@@ -27,6 +27,7 @@ struct channel_ports {
 	struct decoder *key_decoder;	/* NULL: keys are not decoded */
 	/* The topic with the login for other writers' groups, and the control topic of Iceberg's sink. */
 	struct source *other_groups, *control_topic;
+	struct source *sink_group;	/* the topic with a login for the status's unreadable_sink; may be NULL */
 };
 
 /* Runs until is_stopping(), and then tries once to commit what it has read. */

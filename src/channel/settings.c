@@ -280,6 +280,7 @@ bool channel_settings_read(const struct properties *properties, struct channel_s
 	read_keys(&r, ret);
 	get_location(&r, "dead.letters.location", NULL, ret->dead_letters);
 	read_resumption(&r, ret);
+	ret->ignored_sinks = get_text(&r, "sink.ignored.groups", NULL);
 	ret->redelivery_token = get_redelivery_token(&r);
 	return !why[0];
 }
@@ -316,6 +317,7 @@ bool channel_knows_setting(const char *name)
 		"resume.allow.duplicates",
 		"resume.allow.gaps",
 		"redeliver.token",
+		"sink.ignored.groups",
 	};
 
 	for (size_t i = 0; i < sizeof names / sizeof *names; i++)

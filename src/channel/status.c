@@ -266,6 +266,8 @@ void status_report(struct channel *ch)
 	/* A copy, since another thread takes the status over. */
 	if (token && s->resume_plan)
 		json_object_set_new(status, "resume_plan", json_deep_copy(s->resume_plan));
+	if (is_suspended && s->unreadable_sink[0])
+		json_object_set_new(status, "unreadable_sink", takeover_format_unreadable_sink(ch));
 	if (settings->is_iceberg)
 		add_table(ch, status);
 	add_redelivery(&ch->base, status);

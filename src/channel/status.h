@@ -3,6 +3,7 @@
 #define CHANNEL_STATUS_H
 
 #include "channel/ports.h"
+#include "channel/settings.h"
 
 #define RESUME_TOKEN_BYTES 64
 
@@ -65,6 +66,7 @@ struct status {
 		char message[CHANNEL_WHY_BYTES];
 	} concerns[CONCERNS];
 	char resume_token[RESUME_TOKEN_BYTES];
+	char unreadable_sink[CHANNEL_NAME_MAX];	/* the group that was refused at the last start, or "" */
 	json_t *resume_plan;		/* what that token would do; may be NULL */
 	bool has_started;
 	int64_t reported_ms;

@@ -23,6 +23,7 @@
 #define STOP_SECONDS 9			/* for the last commit; what is not committed is read again */
 #define GROUP_PREFIX RESTORE_MARK_GROUP_PREFIX
 #define START_LOGIN "start.sasl."
+#define SINK_LOGIN "sink.sasl."
 #define CONTROL_LOGIN "start.control.sasl."
 
 static const char usage[] = "usage: moldau-channel [--check] [--pid-file FILE] [--log-output OUTPUT] FILE\n"
@@ -187,6 +188,8 @@ static bool is_own_setting(const char *name)
 		"log.level",
 		START_LOGIN "username",
 		START_LOGIN "password",
+		SINK_LOGIN "username",
+		SINK_LOGIN "password",
 		CONTROL_LOGIN "username",
 		CONTROL_LOGIN "password",
 	};
@@ -243,10 +246,12 @@ static void read_client_settings(const char *file, const struct properties *prop
 static void open_start_ports(const char *file, const struct properties *properties,
 			     const struct channel_settings *settings, struct channel_ports *ports)
 {
-	static struct client_config group_client, control_client;
+	static struct client_config group_client, control_client, sink_client;
 
 	read_client_settings(file, properties, START_LOGIN, &group_client);
 	read_client_settings(file, properties, CONTROL_LOGIN, &control_client);
+	read_client_settings(file, properties, SINK_LOGIN, &sink_client);
+	ports->sink_group = kafka_source_new(&sink_client, settings->topic, "");
 	ports->other_groups = kafka_source_new(&group_client, settings->topic, "");
 	ports->control_topic = kafka_source_new(&control_client, settings->control_topic, "");
 }

@@ -20,9 +20,8 @@ struct other_group {
 };
 
 /* Returns the source's error. The offsets are to be freed in any case. */
-static int read_group(struct channel *ch, const char *name, struct other_group *ret)
+static int read_group_from(struct channel *ch, struct source *source, const char *name, struct other_group *ret)
 {
-	struct source *source = ch->ports.other_groups;
 	size_t n = (size_t)ch->topic.partitions;
 
 	*ret = (struct other_group){ .name = name, .offsets = mem_alloc(n * sizeof *ret->offsets) };
@@ -33,6 +32,11 @@ static int read_group(struct channel *ch, const char *name, struct other_group *
 		ret->is_ahead |= ret->offsets[i] > progress_get_position(&ch->base, i).next;
 	}
 	return err;
+}
+
+static int read_group(struct channel *ch, const char *name, struct other_group *ret)
+{
+	return read_group_from(ch, ch->ports.other_groups, name, ret);
 }
 
 /* OK: the destination has all that the group's offsets cover, and will get no more from it. */
@@ -157,6 +161,38 @@ static int follow_start_group(struct channel *ch)
 
 /* ---- a writer that the settings do not name ---- */
 
+void takeover_init(struct channel *ch)
+{
+	ch->other_sinks = json_object();
+	for (struct str rest = str_of(ch->settings->ignored_sinks); rest.len > 0;) {
+		struct str group = str_next_field(&rest, ',');
+		char name[CHANNEL_NAME_MAX];
+
+		(void)snprintf(name, sizeof name, "%.*s", (int)group.len, group.p);
+		json_object_set_new(ch->other_sinks, name, json_true());
+	}
+}
+
+json_t *takeover_format_unreadable_sink(const struct channel *ch)
+{
+	const char *group;
+	struct buf ignored;
+	json_t *value;
+
+	buf_init(&ignored, INT32_MAX);
+	json_object_foreach(ch->other_sinks, group, value) {
+		if (strchr(group, ','))
+			continue;
+		buf_put_str(&ignored, str_of(ignored.len > 0 ? "," : ""));
+		buf_put_str(&ignored, str_of(group));
+	}
+	buf_u8(&ignored, 0);
+	json_t *sink = json_pack("{ss ss}", "group", ch->status.unreadable_sink, "ignored", (const char *)ignored.p);
+
+	buf_release(&ignored);
+	return sink;
+}
+
 /* The table is loaded again, since an earlier commit may be another sink's. */
 static int ignore_sink(struct channel *ch)
 {
@@ -217,10 +253,28 @@ static int ask_operator(struct channel *ch, const struct other_group *group)
 	return err == E_BAD ? takeover_suspend(ch) : err;
 }
 
+/* The channel's creator may have no right to the group. So this login tells only whether it reads other topics. */
+static int judge_unreadable_sink(struct channel *ch)
+{
+	const char *name = ch->others.sink_group;
+	struct other_group group = { 0 };
+	int err = ch->ports.sink_group ? read_group_from(ch, ch->ports.sink_group, name, &group) : E_PERM;
+
+	mem_free(group.offsets);
+	if (err != OK && err != E_PERM)
+		return status_fail(ch, CONCERN_START, CHANNEL_CLUSTER_UNAVAILABLE);
+	status_clear(ch, CONCERN_START);
+	if (err == OK && group.has_members && !group.has_offsets)
+		return ignore_sink(ch);
+	if (err == E_PERM && !strchr(name, ','))
+		memcpy(ch->status.unreadable_sink, name, sizeof ch->status.unreadable_sink);
+	return ask_operator(ch, &(struct other_group){ 0 });
+}
+
 static int judge_sink(struct channel *ch, const struct other_group *group, int read_result)
 {
 	if (read_result == E_PERM && !ch->has_opened)
-		return ask_operator(ch, group);
+		return judge_unreadable_sink(ch);
 	/* A sink that keeps committing while the channel runs takes no turns with it. */
 	if (read_result == E_PERM)
 		return ++ch->hidden_sink_commits < COMMITS_BESIDE_LEAST ? OK : ignore_sink(ch);
@@ -254,6 +308,7 @@ int takeover_check(struct channel *ch)
 	if (mutant(IGNORES_CONNECTOR))
 		return OK;
 	remember_ignored_sinks(ch);
+	ch->status.unreadable_sink[0] = 0;
 	int err = ch->settings->start == START_AT_GROUP && has_same_topic(ch) ? follow_start_group(ch) : OK;
 
 	if (err != OK)

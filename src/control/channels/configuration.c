@@ -85,7 +85,10 @@ static bool add_users(struct builder *b, const struct cluster *cluster)
 {
 	const char *topic = channel_get_topic(b->record), *start_group = channel_request_get_start_group(b->request);
 	const char *control_topic = channel_request_find_control_topic(b->request);
+	const char *sink_group = record_text(channel_get_sink(b->record), "group");
 
+	if (sink_group[0] && !add_user(b, cluster, "sink.sasl.", topic, sink_group))
+		return false;
 	if (start_group[0] && !add_user(b, cluster, "start.sasl.", topic, start_group))
 		return false;
 	if (control_topic && !add_user(b, cluster, "start.control.sasl.", control_topic, start_group))
@@ -128,6 +131,7 @@ static int add_source(struct builder *b, const struct cluster *cluster, char *wh
 		set_text(b, "start", "group");
 	set_text(b, "start.group", channel_request_get_start_group(b->request));
 	set_text(b, "start.control.topic", channel_request_find_control_topic(b->request));
+	set_text(b, "sink.ignored.groups", record_text(channel_get_sink(b->record), "ignored"));
 	set_text(b, "redeliver.token", channel_get_redelivery(b->record));
 	set_text(b, "resume.token", channel_get_resume_token(b->record));
 	set_enumeration(b, "resume.from", channel_get_resume_from(b->record));

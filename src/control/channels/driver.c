@@ -17,6 +17,8 @@
 #include <string.h>
 
 #include "base/minmax.h"
+#include "base/strings.h"
+#include "channel/settings.h"
 #include "control/channels/configuration.h"
 #include "control/channels/group.h"
 #include "control/channels/status.h"
@@ -204,6 +206,19 @@ static void pass_on_restore(struct managed_channel *channel)
 	json_decref(restore);
 }
 
+/* Without a login for the group of a sink in its table, a channel would be suspended for another topic's sink too. */
+static void pass_on_sink(struct managed_channel *channel)
+{
+	json_t *sink = record_get(channel->status, "unreadable_sink");
+
+	if (!str_has_prefix(str_of(record_text(sink, "group")), STR(CONNECT_GROUP_PREFIX)))
+		return;
+	if (!channels_find_cluster(channel) || json_equal(sink, channel_get_sink(channel->record)))
+		return;
+	channel_put_sink(channel->record, json_incref(sink));
+	channels_note_change(channel);
+}
+
 /* ---- the state ---- */
 
 static void end_overdue_change(struct managed_channel *channel)
@@ -330,6 +345,7 @@ static void drive_channel(struct managed_channel *channel)
 	if (channel->process.run[0])
 		tend_running_process(channel);
 	pass_on_restore(channel);
+	pass_on_sink(channel);
 	follow_status(channel);
 	if (!channel->process.run[0] && !channels_has_ended(channel))
 		start_process(channel);

@@ -8,7 +8,7 @@ import time
 import urllib.request
 from pathlib import Path
 
-from confluent_kafka import Producer
+from confluent_kafka import Consumer, Producer
 
 from cluster import BUILD, wait_for
 from control.channels import Channel, channels_command, create_cluster, iceberg_request, s3_request, write_defaults
@@ -235,3 +235,37 @@ def test_resume_shows_its_plan_after_a_restore_and_names_the_choices_for_unknown
             assert refused.returncode == 1 and "--allow-duplicates" in refused.stderr, refused
         assert channels("resume", "lake", "--allow-duplicates").returncode == 0
         wait_for("the duplicates", lambda: count_rows(lake, "sales.orders") == 10)
+
+
+@isolated
+def test_only_a_sink_of_the_same_topic_suspends_a_channel_at_its_start():
+    def channels(*arguments):
+        return channels_command(plane, *arguments, "--cluster", "shop")
+
+    def resume_after_commits_of(*groups):
+        assert channels("suspend", "lake").returncode == 0
+        produce(plane, [1], "--cluster", "shop")
+        for group in groups:
+            lake.commit_same_files("sales.orders", {"operation": "append",
+                                                    f"kafka.connect.offsets.control-iceberg.{group}": "{}"})
+        return channels("resume", "lake")
+
+    with LakeMock() as lake, ControlPlane(*operators_defaults(lake)) as plane:
+        cluster = launch(plane, "create", "shop", "--zones", "a")
+        cluster.create_topic("orders", 1)
+        cluster.create_topic("returns", 1)
+        sinks = [Consumer({"bootstrap.servers": cluster.bootstrap(), "group.id": f"connect-{name}"}) for name in "ab"]
+        for sink in sinks:
+            sink.subscribe(["returns"])
+        wait_for("the sinks run", lambda: all(sink.poll(0.1) is None and sink.assignment() for sink in sinks), 90)
+        created = channels("create", "lake", "--topic", "orders", "--table", "sales.orders", "--freshness", "1")
+        assert created.returncode == 0, created
+        resumed = resume_after_commits_of("connect-a", "connect-b")
+        assert resumed.returncode == 0, resumed
+        wait_for("the row", lambda: count_rows(lake, "sales.orders") == 1)
+        cluster.moldau("groups", "reset", "connect-c", "--topic", "orders", "--to-latest")
+        refused = resume_after_commits_of("connect-c", "connect-a")
+        assert refused.returncode == 1 and "as the group connect-c" in refused.stderr, refused
+        assert "1 not known" in channels("resume", "lake", "--dry-run").stdout
+        for sink in sinks:
+            sink.close()
