@@ -399,10 +399,17 @@ static int preview_resumption(const struct channels_command *cmd, json_t *channe
 		cli_error("the channel is not suspended", record_text(channel, "status"), NULL);
 		return CLI_FAILED;
 	}
-	if (!plan)
-		fputs("The channel has no plan. It checks its topic and destination when it is resumed.\n", stderr);
 	if (cli_json(cmd->cli) || !plan)
 		show_channel(cmd, channel);
+	if (strcmp(record_text(channel, "moldau.problem.code"), "SUSPENDED_BY_OPERATOR") == 0) {
+		cli_error("nothing was checked, since a channel that an operator has suspended does not run", NULL,
+			  "Resume it. If its topic or table needs a decision, it stops again and has a plan.");
+		return CLI_FAILED;
+	}
+	if (!record_text(channel, "moldau.status.resume_token")[0]) {
+		cli_error("the channel cannot be resumed yet", record_text(channel, "moldau.problem.message"), NULL);
+		return CLI_FAILED;
+	}
 	return record_int(plan, "unknown") == 0 ? CLI_OK : CLI_FAILED;
 }
 

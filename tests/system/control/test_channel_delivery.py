@@ -248,6 +248,8 @@ def test_only_a_sink_of_the_same_topic_suspends_a_channel_at_its_start():
         for group in groups:
             lake.commit_same_files("sales.orders", {"operation": "append",
                                                     f"kafka.connect.offsets.control-iceberg.{group}": "{}"})
+        preview = channels("resume", "lake", "--dry-run")
+        assert preview.returncode == 1 and "nothing was checked" in preview.stderr, preview
         return channels("resume", "lake")
 
     with LakeMock() as lake, ControlPlane(*operators_defaults(lake)) as plane:
