@@ -72,7 +72,7 @@ static int end_letter(struct channel *ch, struct buf *line, const char *reason)
 /* By these, a redelivery judges each letter by itself. */
 static void put_origin(const struct channel *ch, struct buf *line)
 {
-	put_text(line, "series", ch->next.series);
+	put_text(line, "series", progress_get_letters_series(&ch->next));
 	put_number(line, "commit", ch->next.number);
 	put_number(line, "generation", ch->next.generation);
 	put_number(line, "receipts", ch->next.redelivered);

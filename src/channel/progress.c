@@ -32,8 +32,6 @@ static const struct {
 	{ "snapshot_sequence", offsetof(struct progress, snapshot_sequence) },
 	{ "generation", offsetof(struct progress, generation) },
 	{ "first_generation", offsetof(struct progress, first_generation) },
-	{ "abandoned_from", offsetof(struct progress, abandoned_from) },
-	{ "abandoned_to", offsetof(struct progress, abandoned_to) },
 	{ "unstored_ms", offsetof(struct progress, unstored.time_ms) },
 	{ "bypassed_ms", offsetof(struct progress, bypassed.time_ms) },
 };
@@ -42,7 +40,9 @@ static const struct {
 
 static int choose_format(const struct progress *progress)
 {
-	if (progress->generation > 0 || progress->abandoned_to > 0 || progress->other_sinks || progress->former_names)
+	if (progress->generation > 0 || progress->other_sinks || progress->former_names)
+		return PROGRESS_FORMAT;
+	if (progress->abandoned_commits || progress->letters_series[0])
 		return PROGRESS_FORMAT;
 	if (progress->first_generation > 0 || progress->unstored.time_ms > 0 || progress->bypassed.time_ms > 0)
 		return PROGRESS_FORMAT;
@@ -95,6 +95,10 @@ static json_t *format_progress(const struct progress *progress)
 		json_object_set_new(j, "unstored", json_string(progress->unstored.text));
 	if (progress->bypassed.time_ms > 0)
 		json_object_set_new(j, "bypassed", json_string(progress->bypassed.text));
+	if (progress->letters_series[0])
+		json_object_set_new(j, "letters_series", json_string(progress->letters_series));
+	if (progress->abandoned_commits)
+		json_object_set(j, "abandoned_commits", progress->abandoned_commits);
 	json_object_update_new(j, json_pack("{sO* sO* sO* sO*}", "earlier_logs", progress->earlier_logs,
 					    "undone_rows", progress->undone_rows, "other_sinks", progress->other_sinks,
 					    "former_names", progress->former_names));
@@ -202,6 +206,8 @@ static bool read_format_3(const json_t *j, struct progress *ret)
 {
 	return read_text(j, "unstored", ret->unstored.text, sizeof ret->unstored.text) &&
 	       read_text(j, "bypassed", ret->bypassed.text, sizeof ret->bypassed.text) &&
+	       read_text(j, "letters_series", ret->letters_series, sizeof ret->letters_series) &&
+	       read_value(j, "abandoned_commits", JSON_ARRAY, &ret->abandoned_commits) &&
 	       read_value(j, "earlier_logs", JSON_ARRAY, &ret->earlier_logs) &&
 	       read_value(j, "undone_rows", JSON_ARRAY, &ret->undone_rows) &&
 	       read_value(j, "other_sinks", JSON_OBJECT, &ret->other_sinks) &&
@@ -322,6 +328,7 @@ void progress_copy(struct progress *to, const struct progress *from)
 	json_incref(to->columns.fields);
 	json_incref(to->earlier_logs);
 	json_incref(to->undone_rows);
+	json_incref(to->abandoned_commits);
 	json_incref(to->other_sinks);
 	json_incref(to->former_names);
 }
@@ -333,6 +340,7 @@ void progress_release(struct progress *progress)
 	json_decref(progress->columns.fields);
 	json_decref(progress->earlier_logs);
 	json_decref(progress->undone_rows);
+	json_decref(progress->abandoned_commits);
 	json_decref(progress->other_sinks);
 	json_decref(progress->former_names);
 	*progress = (struct progress){ 0 };

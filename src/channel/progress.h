@@ -70,7 +70,8 @@ struct progress {			/* starts zeroed */
 	json_t *undone_rows;		/* see resume/undone.c */
 	json_t *other_sinks;		/* an object; its keys are the groups of sinks that write other topics' rows */
 	json_t *former_names;		/* see iceberg/names.c */
-	int64_t abandoned_from, abandoned_to;	/* rollbacks have undone letters only of these commits */
+	json_t *abandoned_commits;	/* [[first, last]]: commits with letters that rollbacks have undone */
+	char letters_series[PROGRESS_ID_BYTES];	/* an earlier series whose letters this one continues, or "" */
 	struct finding unstored, bypassed;	/* the last value without a column, and the last beside its column */
 };
 
@@ -83,6 +84,11 @@ static inline struct position position_at(int64_t offset, int32_t epoch)
 static inline struct position progress_get_position(const struct progress *progress, size_t partition)
 {
 	return partition < progress->positions_n ? progress->positions[partition] : position_at(0, -1);
+}
+
+static inline const char *progress_get_letters_series(const struct progress *progress)
+{
+	return progress->letters_series[0] ? progress->letters_series : progress->series;
 }
 
 /* Appends it, without a final 0. */

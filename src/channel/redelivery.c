@@ -60,25 +60,44 @@ static void add_member(struct number_set *set, struct set_member member)
 	set->n += !(word & member.bit);
 }
 
+static bool is_in_series(const struct progress *base, const struct letter *letter)
+{
+	return letter->series && strcmp(letter->series, progress_get_letters_series(base)) == 0;
+}
+
+static bool was_rolled_back(const struct progress *base, const struct letter *letter)
+{
+	for (size_t i = 0; i < json_array_size(base->abandoned_commits); i++) {
+		json_int_t first, last;
+
+		if (json_unpack(json_array_get(base->abandoned_commits, i), "[II]", &first, &last) != 0)
+			continue;
+		if (letter->commit >= first && letter->commit <= last)
+			return is_in_series(base, letter);
+	}
+	return false;
+}
+
 /* A record whose letter a rollback has undone, or whose table was dropped, may have become a row since. */
 static bool is_in_history(const struct progress *base, const struct letter *letter)
 {
-	if (!letter->series || strcmp(letter->series, base->series) != 0)
-		return false;
-	return letter->commit < base->abandoned_from || letter->commit > base->abandoned_to;
+	return is_in_series(base, letter) && !was_rolled_back(base, letter);
 }
 
 static void count_letter(void *ctx, const struct letter *letter)
 {
 	struct redelivery *r = ctx;
 
+	/* The table has lost the receipt's row, so its letter is to be delivered again. */
+	if (letter->is_receipt && was_rolled_back(&r->ch->base, letter))
+		return;
 	add_member(letter->is_receipt ? &r->receipts : &r->letters,
 		   make_member(letter->topic_id, letter->partition, letter->offset));
 	if (letter->is_receipt && is_in_history(&r->ch->base, letter))
 		add_member(&r->receipt_numbers, make_member("", 0, letter->receipts));
 }
 
-/* Of a letter without a receipt. One that does not tell its origin is judged by the counts of all letters. */
+/* The letter has no receipt. If it does not tell its origin, it is judged by the counts of all letters. */
 static bool may_be_row(const struct redelivery *r, const struct letter *letter)
 {
 	if (is_in_history(&r->ch->base, letter) && letter->receipts >= r->complete_from)
@@ -112,7 +131,7 @@ static void deliver_letter(void *ctx, const struct letter *letter)
 
 	if (r->err != OK || r->waited_ms > WAITS_MS_MAX || letter->is_receipt || has_member(&r->receipts, place))
 		return;
-	if (may_be_row(r, letter)) {
+	if (may_be_row(r, letter) && !r->ch->settings->redelivery_allows_duplicates) {
 		memcpy(r->refusal, r->mismatch, sizeof r->refusal);
 		return;
 	}
@@ -155,8 +174,7 @@ static void check_counts(struct redelivery *r)
 		r->complete_from--;
 	if (base->abandoned_letters > 0)
 		(void)snprintf(r->mismatch, sizeof r->mismatch,
-			       "the table was rolled back past %lld letters, whose records may be rows by now. Produce "
-			       "the letters' records again instead",
+			       "the table was rolled back past %lld letters, whose records may be rows by now",
 			       (long long)base->abandoned_letters);
 	else if (r->letters.n > base->dead_letters)
 		(void)snprintf(r->mismatch, sizeof r->mismatch,
@@ -168,7 +186,7 @@ static void check_counts(struct redelivery *r)
 			       "the bucket has %lld letters of the kind redelivered, and the table's history %lld. The "
 			       "table was rolled back, or letters were removed",
 			       (long long)r->receipts.n, (long long)base->redelivered);
-	/* A receipt whose row the table has lost holds its letter back. */
+	/* A receipt that does not tell its commit holds its letter back, although the table may lack the row. */
 	if (r->receipts.n > base->redelivered)
 		memcpy(r->refusal, r->mismatch, sizeof r->refusal);
 }

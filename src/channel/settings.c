@@ -280,6 +280,7 @@ bool channel_settings_read(const struct properties *properties, struct channel_s
 	read_keys(&r, ret);
 	get_location(&r, "dead.letters.location", NULL, ret->dead_letters);
 	read_resumption(&r, ret);
+	ret->redelivery_allows_duplicates = get_choice(&r, "redeliver.allow.duplicates", "false|true", false);
 	ret->ignored_sinks = get_text(&r, "sink.ignored.groups", NULL);
 	ret->redelivery_token = get_redelivery_token(&r);
 	return !why[0];
@@ -317,6 +318,7 @@ bool channel_knows_setting(const char *name)
 		"resume.allow.duplicates",
 		"resume.allow.gaps",
 		"redeliver.token",
+		"redeliver.allow.duplicates",
 		"sink.ignored.groups",
 	};
 

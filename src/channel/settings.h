@@ -50,6 +50,7 @@ struct channel_settings {
 	bool allows_duplicates, allows_gaps;
 	const char *restore;		/* the cluster's record of the topic's last one */
 	const char *redelivery_token;
+	bool redelivery_allows_duplicates;
 	const char *ignored_sinks;	/* the groups of sinks that read other topics, with commas */
 };
 

@@ -476,14 +476,16 @@ static int report_redelivery(const struct channels_command *cmd, json_t *channel
 		       letters - redelivered);
 	if (!refusal[0])
 		return CLI_OK;
-	cli_error("some dead letters were not delivered", refusal, NULL);
+	cli_error("some dead letters were not delivered", refusal,
+		  "With --allow-duplicates, the channel also delivers letters that may be rows already.");
 	return CLI_FAILED;
 }
 
 static int redeliver_letters(const struct channels_command *cmd)
 {
 	json_t *channel = NULL;
-	int status = change_channel(cmd, "PUT", "/redeliver", json_object());
+	const char *suffix = cli_has(cmd->cli, "allow-duplicates") ? "/redeliver?allowDuplicates=true" : "/redeliver";
+	int status = change_channel(cmd, "PUT", suffix, json_object());
 
 	if (status != CLI_OK)
 		return status;
@@ -556,7 +558,7 @@ static const struct cli_option options[] = {
 	{ "catalog-ca", true, "FILE", "create, update: the CA of the catalog (default the system's)" },
 	{ "no-maintenance", false, NULL, "create: the catalog expires snapshots and removes orphans itself" },
 	{ "dry-run", false, NULL, "resume: only show what is known of the records" },
-	{ "allow-duplicates", false, NULL, "resume: deliver records even if the destination may have them" },
+	{ "allow-duplicates", false, NULL, "resume, redeliver: deliver records even if the destination may have them" },
 	{ "allow-gaps", false, NULL, "resume: skip records even if the destination may lack them" },
 	{ "offsets", true, "P:OFFSET,...", "resume: the first new records, where the channel cannot tell" },
 	{ "from", true, "WHERE", "resume: the same by a time such as 2h (ago); or earliest, or latest" },

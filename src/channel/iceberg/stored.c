@@ -115,13 +115,17 @@ static bool descends_from(const json_t *table, const json_t *oldest, const struc
 static void note_rollback(const struct progress *last, struct progress *found)
 {
 	found->abandoned_letters = last->abandoned_letters + max(last->dead_letters - found->dead_letters, 0);
-	found->abandoned_from = last->abandoned_from;
-	found->abandoned_to = last->abandoned_to;
-	if (last->dead_letters == found->dead_letters && last->redelivered == found->redelivered)
+	bool has_same_counts = last->dead_letters == found->dead_letters && last->redelivered == found->redelivered;
+
+	/* After an earlier rollback, the counts may be equal although the letters are not. */
+	if (has_same_counts && !last->abandoned_commits)
 		return;
-	if (found->abandoned_to == 0 || found->number < found->abandoned_from)
-		found->abandoned_from = found->number + 1;
-	found->abandoned_to = last->number;
+	json_t *ranges = json_array();
+
+	json_array_extend(ranges, found->abandoned_commits);
+	json_array_append_new(ranges, json_pack("[II]", (json_int_t)found->number + 1, (json_int_t)last->number));
+	json_decref(found->abandoned_commits);
+	found->abandoned_commits = ranges;
 }
 
 /* The channel's first commit on top of the current snapshot or of an ancestor, which a rollback has abandoned. */

@@ -18,10 +18,15 @@ static void continue_from(struct channel *ch, const struct progress *earlier, co
 		ch->next.unpublished = json_array();
 	if (!uuid_eq(&earlier->topic_id, &ch->topic.id))
 		undone_give_up(&ch->next);
+	if (earlier->dead_letters > 0)
+		memcpy(ch->next.letters_series, progress_get_letters_series(earlier), PROGRESS_ID_BYTES);
 	/* A record that is read again may become a row, so its earlier letter must not become another. */
-	for (size_t i = 0; i < plan->n; i++)
-		if (plan->ranges[i].chosen.next < progress_get_position(earlier, i).next)
-			ch->next.abandoned_letters = max(earlier->abandoned_letters, earlier->dead_letters);
+	for (size_t i = 0; i < plan->n; i++) {
+		if (plan->ranges[i].chosen.next >= progress_get_position(earlier, i).next)
+			continue;
+		ch->next.abandoned_letters = max(earlier->abandoned_letters, earlier->dead_letters);
+		ch->next.letters_series[0] = 0;
+	}
 }
 
 static void forget_progress(struct channel *ch, const struct stored *stored)

@@ -13,6 +13,7 @@
  *   sink           { group, ignored }: the last unreadable_sink of its status
  *   suspensionTime when an operator suspended it; it has no process until it is resumed
  *   redelivery     the token of the last request to deliver its dead letters again
+ *   redeliveryAllowsDuplicates   true if that request has allowed duplicates
  */
 #ifndef CONTROL_CHANNELS_CHANNELS_H
 #define CONTROL_CHANNELS_CHANNELS_H

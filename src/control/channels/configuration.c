@@ -133,6 +133,7 @@ static int add_source(struct builder *b, const struct cluster *cluster, char *wh
 	set_text(b, "start.control.topic", channel_request_find_control_topic(b->request));
 	set_text(b, "sink.ignored.groups", record_text(channel_get_sink(b->record), "ignored"));
 	set_text(b, "redeliver.token", channel_get_redelivery(b->record));
+	set_boolean(b, "redeliver.allow.duplicates", channel_get_redelivery_allows_duplicates(b->record));
 	set_text(b, "resume.token", channel_get_resume_token(b->record));
 	set_enumeration(b, "resume.from", channel_get_resume_from(b->record));
 	set_text(b, "resume.restore", channel_get_restore(b->record));

@@ -310,3 +310,60 @@ def test_neither_deleted_receipts_nor_a_damaged_file_hold_later_letters_back(clu
     assert "0.jsonl is damaged" in redeliver_one_more(3)
     delete_files(b'"kind":"redelivered"')
     assert "letters were removed" in redeliver_one_more(4)
+
+
+@pytest.fixture
+def with_letters(start, request):
+    """A channel with one row."""
+    channel = start(request.node.name, numbered(0, 1), **{"value.converter": "json", "value.schema.file": None,
+                                                         "dead.letters.location": "s3://letters", "name": "lake"})
+    channel.wait_rows(1)
+    return channel
+
+
+def add_letter(cluster, channel, n):
+    """The channel can convert it after its next start."""
+    channel.restart({"value.converter": "json"})
+    produce(cluster.bootstrap, channel.settings["topic"], [b"text"])
+    channel.wait_status("the letter", lambda status: status["dead_letters"] == n)
+    channel.settings["value.converter"] = "string"
+
+
+def add_letter_after_a_deleted_receipt(cluster, lake, channel):
+    add_letter(cluster, channel, 1)
+    channel.redeliver("first")
+    channel.stop()
+    for url in lake.objects("s3://letters/lake/"):
+        del lake.contents[url]
+    add_letter(cluster, channel, 2)
+    channel.stop()
+
+
+def test_a_redelivery_is_repeated_after_each_rollback(cluster, lake, with_letters):
+    for n in 1, 2:
+        add_letter(cluster, with_letters, n)
+        before = lake.table("db.t")["current-snapshot-id"]
+        with_letters.redeliver(f"first{n}")
+        with_letters.stop()
+        lake.set_current("db.t", before)
+        assert "redelivery_refusal" not in with_letters.redeliver(f"second{n}")
+        assert lake.count_rows("db.t") == 1 + n
+
+
+def test_a_copy_of_the_table_continues_its_letters(cluster, lake, with_letters):
+    add_letter_after_a_deleted_receipt(cluster, lake, with_letters)
+    lake.commit_same_files("db.t", {}, has_parent=False)
+    with_letters.start().resume(None).wait_state("ACTIVE")
+    assert "redelivery_refusal" not in with_letters.redeliver("second")
+    assert lake.count_rows("db.t") == 3
+
+
+def test_a_letter_without_its_origin_is_delivered_once_if_duplicates_are_allowed(cluster, lake, with_letters):
+    add_letter_after_a_deleted_receipt(cluster, lake, with_letters)
+    for url, content in lake.objects("s3://letters/lake/").items():
+        lake.contents[url] = content.replace(b'"series"', b'"unused"')
+    assert "letters were removed" in with_letters.redeliver("second")["redelivery_refusal"]
+    with_letters.settings["redeliver.allow.duplicates"] = "true"
+    for token in "third", "fourth":
+        assert "redelivery_refusal" not in with_letters.redeliver(token)
+        assert lake.count_rows("db.t") == 3

@@ -93,6 +93,6 @@ def test_a_good_record_without_a_column_waits_or_becomes_a_letter_for_later(clus
     assert lake.count_values("db.fixed")["kafka_key"] == 1
     channel.stop()
     lake.set_current("db.fixed", before)
-    assert "rolled back" in channel.start().wait_status(
-        "it has refused", lambda status: status.get("redelivery_token") == "again")["redelivery_refusal"]
-    assert lake.count_rows("db.fixed") == 2
+    assert "redelivery_refusal" not in channel.start().wait_status(
+        "it has delivered the letter again", lambda status: status.get("redelivery_token") == "again")
+    assert count_own_values(lake, "fixed") == {"n": 2, "n__double": 1}

@@ -174,9 +174,17 @@ def test_the_command_starts_at_a_sinks_group_on_a_secured_cluster_and_delivers_l
         wait_for("the letters", lambda: json.loads(channels("describe", "lake", "--output", "json"))
                  ["moldau"]["status"]["dead_letters"] == 2, 60)
         assert count_rows(lake, "sales.orders") == 1
+        letters = lake.objects()
         registry.add("other", ORDER | {"description": "later"}, "JSON")
         assert channels("redeliver", "lake") == "1 of 2 dead letters are rows now, and 1 are not\n"
         assert count_rows(lake, "sales.orders") == 2
+        for url in lake.objects():
+            if "/_dead_letters/" in url and url not in letters:
+                del lake.contents[url]
+        refused = channels_command(plane, "redeliver", "lake", "--cluster", "shop")
+        assert refused.returncode == 1 and "--allow-duplicates" in refused.stderr, refused
+        channels("redeliver", "lake", "--allow-duplicates")
+        assert count_rows(lake, "sales.orders") == 3
 
 
 @isolated

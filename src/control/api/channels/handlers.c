@@ -468,9 +468,14 @@ void handle_redeliver_channel(struct call *call)
 			  channel_get_state(channel->record));
 		return;
 	}
+	bool allows_duplicates = str_is(str_of(call_query(call, "allowDuplicates")), "true");
+
+	channel_drop_redelivery_allows_duplicates(channel->record);
+	if (allows_duplicates)
+		channel_put_redelivery_allows_duplicates(channel->record, json_true());
 	record_uuid(token);
 	channel_put_redelivery(channel->record, json_string(token));
-	call->audited_detail = json_pack("{s:s}", "redelivery", token);
+	call->audited_detail = json_pack("{s:s, s:b}", "redelivery", token, "allowDuplicates", allows_duplicates);
 	begin_update(call, channel);
 }
 
