@@ -46,7 +46,8 @@ static const struct {
 		"The dead letters name all such offsets. Keep the records for longer than the channel may lag." },
 	[CHANNEL_DEAD_LETTERS] = { "dead_letters", "Each dead letter has its record and the reason." },
 	[CHANNEL_VALUES_NOT_STORED] = { "values_not_stored",
-		"Add the column to the table, or create the channel again with evolution. Earlier rows lack them." },
+		"Add the field to the schema if that lacks it. Without evolution, add its column to the table too. "
+		"Earlier rows lack these values." },
 	[CHANNEL_COLUMN_BYPASSED] = { "column_bypassed",
 		"Queries of that column miss these rows. Give it the field's name and type, and the channel a schema. "
 		"The manual's page \"The columns of a channel's table\" has the steps." },

@@ -12,6 +12,9 @@
  * the branch of a union or a oneOf at the top level. Its columns are as in lake/row.h, without ids and `required`. A
  * field with SCHEMA_ON_DEMAND is nearly always null, so that a table needs it only when it has a value. A type such as
  * "long as timestamp-millis" is a number or a string of which Kafka Connect's schema says that it stands for a time.
+ *
+ * A row's result is its variant, a text with a final 0, and the row. The text is the path of one field that the record
+ * has and its schema lacks, or empty.
  */
 #ifndef SCHEMA_PROTOCOL_H
 #define SCHEMA_PROTOCOL_H

@@ -85,7 +85,8 @@ static void make_row(struct loaded_schema *slot, int operation, struct bytes dat
 	if (!run(slot, operation, data.p, (size_t)data.len, &out[0]))
 		return;
 	must(run(slot, SCHEMA_COLUMNS, out[0].p, SCHEMA_VARIANT_BYTES, &out[1]));
-	const struct bytes row = { out[0].p + SCHEMA_VARIANT_BYTES, (int32_t)out[0].len - SCHEMA_VARIANT_BYTES };
+	size_t row_at = SCHEMA_VARIANT_BYTES + strlen((const char *)out[0].p + SCHEMA_VARIANT_BYTES) + 1;
+	const struct bytes row = { out[0].p + row_at, (int32_t)(out[0].len - row_at) };
 	json_t *fields = json_loadb((const char *)out[1].p, out[1].len, 0, NULL);
 	struct table_columns table = { json_pack("[{s:i, s:s, s:s}]", "id", 1, "name", "old", "type", "int"), 1 };
 

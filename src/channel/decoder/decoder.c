@@ -223,8 +223,11 @@ static int project_row(const struct call *call, size_t index, const struct layou
 static int take_row(const struct call *call, size_t index, struct bytes result)
 {
 	struct schema_decoder *d = call->d;
+	const uint8_t *text_end = NULL;
 
-	if (result.len < SCHEMA_VARIANT_BYTES) {
+	if (result.len > SCHEMA_VARIANT_BYTES)
+		text_end = memchr(result.p + SCHEMA_VARIANT_BYTES, 0, (size_t)result.len - SCHEMA_VARIANT_BYTES);
+	if (!text_end) {
 		(void)snprintf(call->why, CHANNEL_WHY_BYTES, "the response of moldau-schema is not valid");
 		return E_AGAIN;
 	}
@@ -238,8 +241,13 @@ static int take_row(const struct call *call, size_t index, struct bytes result)
 		call->values[index].is_unfit = layout->fields != NULL;
 		return OK;
 	}
-	return project_row(call, index, layout,
-			   (struct bytes){ result.p + SCHEMA_VARIANT_BYTES, result.len - SCHEMA_VARIANT_BYTES });
+	const char *unknown_field = (const char *)result.p + SCHEMA_VARIANT_BYTES;
+	const struct bytes row = { text_end + 1, result.len - (int32_t)(text_end + 1 - result.p) };
+
+	error = project_row(call, index, layout, row);
+	if (unknown_field[0] && !call->values[index].unstored)
+		call->values[index].unstored = unknown_field;
+	return error;
 }
 
 /* `results` has stopped growing, and so moving. */

@@ -54,6 +54,13 @@ bool format_fail(struct conversion *c, const char *message, ...)
 	return false;
 }
 
+void format_note_unknown_field(struct conversion *c)
+{
+	size_t len = print_path(c);
+
+	(void)snprintf(c->unknown_field, sizeof c->unknown_field, "%.*s", (int)len, c->why);
+}
+
 void format_enter(struct conversion *c, const char *name, size_t len_or_index)
 {
 	if (c->path_n < FORMAT_PATH_STEPS) {
@@ -195,6 +202,16 @@ static bool describe_variant(struct loaded_schema *slot, int operation, struct c
 	return true;
 }
 
+static void insert_text(struct buf *out, size_t at, const char *text)
+{
+	size_t len = strlen(text), moved = out->len - at;
+
+	if (len == 0 || !buf_room(out, len))
+		return;
+	memmove(out->p + at + len, out->p + at, moved);
+	memcpy(out->p + at, text, len);
+}
+
 static bool write_row(struct loaded_schema *slot, struct conversion *c)
 {
 	uint32_t variant = 0;
@@ -204,7 +221,14 @@ static bool write_row(struct loaded_schema *slot, struct conversion *c)
 	const struct shape *root = find_shape(slot, variant, c);
 
 	buf_be32(c->out, variant);
-	return root && slot->format->write_row(slot->schema, root, c);
+	size_t text_at = c->out->len;
+
+	buf_u8(c->out, 0);
+	c->unknown_field[0] = 0;
+	if (!root || !slot->format->write_row(slot->schema, root, c))
+		return false;
+	insert_text(c->out, text_at, c->unknown_field);
+	return true;
 }
 
 /* ---- frames ---- */

@@ -32,6 +32,7 @@ struct conversion {
 	bool wants_row;			/* of decoding; otherwise JSON */
 	struct buf *out;
 	char why[SCHEMA_WHY_BYTES];
+	char unknown_field[SCHEMA_WHY_BYTES];	/* the path of a value that the row lacks, or "" */
 	struct {
 		const char *name;	/* NULL: an element */
 		size_t len_or_index;
@@ -69,6 +70,8 @@ bool format_run(struct loaded_schema *slot, int operation, struct conversion *c)
 
 /* Sets c->why, with a path such as "items[2].price" in front. Returns false. */
 bool format_fail(struct conversion *c, const char *message, ...) __attribute__((format(printf, 2, 3)));
+/* Notes that the schema has no field for the value at hand. */
+void format_note_unknown_field(struct conversion *c);
 /* Goes into the member of this name and length, or into an element if `name` is NULL. It borrows the name. */
 void format_enter(struct conversion *c, const char *name, size_t len_or_index);
 void format_leave(struct conversion *c);

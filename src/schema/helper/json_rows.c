@@ -152,7 +152,20 @@ static bool write_string(struct conversion *c, const struct shape *shape, const 
 
 static bool write_value(struct conversion *c, const struct shape *shape, json_t *value);
 
-static bool write_struct(struct conversion *c, const struct shape *shape, const json_t *value)
+/* It removes the known properties from the value, which has been written. */
+static void note_unknown_property(struct conversion *c, const struct shape *shape, json_t *value)
+{
+	const char *name;
+	json_t *member;
+
+	for (size_t i = 0; i < shape->parts_n; i++)
+		json_object_del(value, shape->parts[i]->name);
+	json_object_foreach(value, name, member)
+		if (!json_is_null(member) && !c->unknown_field[0])
+			shape_note_unknown_field(c, shape, name[0] ? name : "\"\"");
+}
+
+static bool write_struct(struct conversion *c, const struct shape *shape, json_t *value)
 {
 	const json_t *required = shape->detail;
 
@@ -165,9 +178,16 @@ static bool write_struct(struct conversion *c, const struct shape *shape, const 
 			return shape_fail(c, shape, "the property %.200s is missing", name);
 	}
 	bool is_valid = shape_begin_struct(c, shape);
+	size_t known = 0;
 
-	for (size_t i = 0; is_valid && i < shape->parts_n; i++)
-		is_valid = write_value(c, shape->parts[i], json_object_get(value, shape->parts[i]->name));
+	for (size_t i = 0; is_valid && i < shape->parts_n; i++) {
+		json_t *member = json_object_get(value, shape->parts[i]->name);
+
+		known += member != NULL;
+		is_valid = write_value(c, shape->parts[i], member);
+	}
+	if (is_valid && known < json_object_size(value))
+		note_unknown_property(c, shape, value);
 	return is_valid;
 }
 

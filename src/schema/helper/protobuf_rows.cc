@@ -2,9 +2,11 @@
 #include "schema/helper/protobuf_rows.hh"
 
 #include <google/protobuf/descriptor.h>
+#include <google/protobuf/unknown_field_set.h>
 
 #include <memory>
 #include <string>
+#include <vector>
 
 /* NOLINTBEGIN(misc-no-recursion): shape_nest() limits the depth */
 
@@ -212,6 +214,8 @@ bool write_json(const writer &w, const struct shape *shape, const pb::Message &m
 
 	copy->CopyFrom(message);
 	copy->DiscardUnknownFields();
+	if (!w.c->unknown_field[0] && copy->ByteSizeLong() != message.ByteSizeLong())
+		shape_note_unknown_field(w.c, shape, "*");
 	if (!w.print(copy.get()))
 		return shape_fail(w.c, shape, "%s", w.c->why);
 	return shape_end_text(w.c, start);
@@ -219,8 +223,26 @@ bool write_json(const writer &w, const struct shape *shape, const pb::Message &m
 
 bool write_field(const writer &w, const struct shape *shape, const pb::Message &message);
 
+/* An extension has no column either. A field that the schema lacks has only its number. */
+void note_unknown_field(struct conversion *c, const struct shape *shape, const pb::Message &message)
+{
+	const pb::UnknownFieldSet &unknown = message.GetReflection()->GetUnknownFields(message);
+	int number = unknown.empty() ? 0 : unknown.field(0).number();
+	std::vector<const field_type *> fields;
+
+	if (message.GetDescriptor()->extension_range_count() > 0)
+		message.GetReflection()->ListFields(message, &fields);
+	for (const field_type *field : fields)
+		if (field->is_extension())
+			number = field->number();
+	if (number > 0)
+		shape_note_unknown_field(c, shape, ("#" + std::to_string(number)).c_str());
+}
+
 bool write_message(const writer &w, const struct shape *shape, const pb::Message &message)
 {
+	if (!w.c->unknown_field[0])
+		note_unknown_field(w.c, shape, message);
 	if (shape->rule == READ_WRAPPER)
 		return write_scalar(w.c, shape, get_field(message, 0));
 	if (shape->rule == READ_DECIMAL)

@@ -227,6 +227,15 @@ static void enter_path(struct conversion *c, const struct shape *shape)
 		format_enter(c, shape->name, strlen(shape->name));
 }
 
+void shape_note_unknown_field(struct conversion *c, const struct shape *shape, const char *name)
+{
+	enter_path(c, shape);
+	format_enter(c, name, strlen(name));
+	format_note_unknown_field(c);
+	while (c->path_n > 0)
+		format_leave(c);
+}
+
 bool shape_fail(struct conversion *c, const struct shape *shape, const char *message, ...)
 {
 	char text[SCHEMA_WHY_BYTES];

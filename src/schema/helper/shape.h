@@ -77,6 +77,8 @@ void shape_append_columns(const struct shape *root, struct buf *out);
 
 /* ---- writing a row to c->out ---- */
 
+/* The value of this struct has a field that the schema lacks. */
+void shape_note_unknown_field(struct conversion *c, const struct shape *shape, const char *name);
 /* As format_fail(), with the path of the shape. */
 bool shape_fail(struct conversion *c, const struct shape *shape, const char *message, ...)
 	__attribute__((format(printf, 3, 4)));

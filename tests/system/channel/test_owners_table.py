@@ -84,6 +84,10 @@ def test_a_value_that_misses_the_owners_column_is_reported(lake, start, columns,
     assert " orderId " in channel.restart({}).wait_code(code)["message"]
 
 
+def test_a_property_that_the_schema_lacks_is_reported(start):
+    assert " coupon " in start("lacking", [b'{"orderId": 1, "coupon": "x"}']).wait_code("values_not_stored")["message"]
+
+
 def test_the_second_columns_of_0_7_0_are_filled_beside_the_owners(lake, start):
     columns = {"orderid": "long", "amount": "decimal(9, 2)", "amount__double": "double", "created": "timestamp",
                "created__timestamptz": "timestamptz"}

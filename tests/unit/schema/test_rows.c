@@ -249,3 +249,30 @@ Test(rows, a_small_schema_with_too_many_columns_is_refused)
 		cr_expect(bed.evolutions == 0);
 	}
 }
+
+static const char *find_unstored(struct bytes record)
+{
+	struct decoding value = { .value = record, .schema_header = BYTES_NULL };
+	size_t n;
+
+	cr_assert(bed_decode_some(&value, 1, &n) == OK && value.row.len >= 0);
+	return value.unstored ? value.unstored : "";
+}
+
+Test(rows, a_value_that_the_schema_lacks_is_named)
+{
+	int id = bed_register("JSON", "{'type':'object','properties':{'a':{'type':'object','properties':"
+				      "{'n':{'type':'integer'}}}}}");
+
+	expect_text(find_unstored(bed_frame_text(id, "{'a':{'n':1,'more':2}}")), "a.more");
+	expect_text(bed_decode(bed_frame_text(id, "{'a':{'n':1,'more':2}}")), "{'a':{'n':1}}");
+	expect_text(find_unstored(bed_frame_text(id, "{'none':null,'b':[]}")), "b");
+	expect_text(find_unstored(bed_frame_text(id, "{'a':{'n':1},'none':null}")), "");
+	id = bed_register("PROTOBUF", "syntax = 'proto2'; message M { optional int32 n = 1; extensions 3; } "
+				      "extend M { optional int32 e = 3; }");
+	if (strstr(bed_decode(bed_frame(id, DATA("\0"))), "Moldau was built without"))
+		return;
+	expect_text(find_unstored(bed_frame(id, DATA("\0\x08\1\x10\1"))), "#2");
+	expect_text(find_unstored(bed_frame(id, DATA("\0\x18\1"))), "#3");
+	expect_text(find_unstored(bed_frame(id, DATA("\0\x08\1"))), "");
+}
