@@ -24,7 +24,7 @@
 struct runner {
 	struct channel ch;
 	bool doubts_history;
-	bool has_redelivered;		/* or else two processes with different tokens would take turns for ever */
+	bool has_redelivered;		/* it does so once, or two processes with different tokens would take turns */
 	int64_t loaded_ms, group_due_ms, maintenance_due_ms;
 };
 
@@ -96,7 +96,7 @@ static int open_destination(struct runner *r)
 	ch->last_number = stored.last_number;
 	ch->channels_n = stored.channels_n;
 	ch->others = stored.others;
-	/* Otherwise it is not active before the checks that may refuse a start or a resumption. */
+	/* A channel that finds its topic is not active before the checks that may refuse a start or a resumption. */
 	ch->status.has_started |= described != OK;
 	delivery_begin(ch);
 	reading_note_commit(ch);

@@ -23,9 +23,9 @@ struct other_writers {
 	bool may_have_added;
 	int64_t added_ms;		/* no row was added later; 0: that is not known */
 	bool has_unknown_commits;	/* snapshots have expired that may have been a sink's */
-	char sink_group[CHANNEL_NAME_MAX];	/* of Iceberg's sink, if that has committed; otherwise "" */
+	char sink_group[CHANNEL_NAME_MAX];	/* the group of a sink that has committed, or "" */
 	bool awaits_history;		/* the topic has changed too, so history_check() makes one plan for both */
-	int64_t sink_sequence;		/* of its last commit */
+	int64_t sink_sequence;		/* the sequence number of the sink's last commit */
 };
 
 /* What load() finds. It starts zeroed. */
@@ -73,9 +73,9 @@ struct destination_calls {
 	 * channel's too, so load again. May be NULL.
 	 */
 	int (*inherit)(struct channel *ch, bool only_by_id);
-	/* After a load() that has found `was_replaced`, so that every later one does. */
+	/* Records in the table that load() has found `was_replaced`, so that every later load() finds it too. */
 	void (*note_replacement)(struct channel *ch, const struct progress *last);
-	/* After that: makes the table, or checks the bucket. E_CONFLICT: load again. */
+	/* Before the first progress: makes the table, or checks the bucket. E_CONFLICT: load again. */
 	int (*prepare)(struct channel *ch);
 	/* Before a start at a group's offsets: whether the destination has all that they cover. May be NULL. */
 	int (*check_takeover)(struct channel *ch, const char *group);
@@ -102,13 +102,13 @@ struct channel {
 	struct destination *destination;
 
 	struct progress base;		/* as it is stored */
-	int64_t last_number;		/* this and the next two: as in struct stored */
+	int64_t last_number;		/* last_number, channels_n and others are those of struct stored */
 	size_t channels_n;
 	struct other_writers others;
-	json_t *other_sinks;		/* as in struct progress: those that this process has found */
-	unsigned hidden_sink_commits;	/* while it ran, by a sink whose group it may not read */
+	json_t *other_sinks;		/* the groups of other topics' sinks that this process knows, as keys */
+	unsigned hidden_sink_commits;	/* commits beside this process, by a sink whose group it may not read */
 	bool has_opened;		/* this process has got as far as reading, at some time */
-	bool has_checked_history;	/* since its last commit to the group, which had these marks then */
+	bool has_checked_history;	/* since the last commit to the group, which had checked_marks at the check */
 	uint32_t checked_marks;
 	struct progress next;		/* as it will be after the delivery */
 	int64_t due_ms;			/* when the delivery is to be committed; 0: it has nothing yet */
@@ -197,7 +197,7 @@ int start_series(struct channel *ch, const struct stored *stored);
 /* ---- redelivery.c ---- */
 
 bool redelivery_is_due(const struct channel *ch);
-/* While the delivery is empty. It commits what it has delivered. */
+/* Makes rows of dead letters, and commits them. The delivery must be empty. */
 int redelivery_run(struct channel *ch);
 
 struct destination *s3_destination_new(const struct channel_settings *settings);

@@ -16,7 +16,7 @@ struct group {
 	int32_t partition;
 	const struct batch_record *records;
 	size_t done;			/* so many are rows or dead letters */
-	size_t end;			/* of those whose keys are decoded */
+	size_t end;			/* the end of the records whose keys are decoded */
 };
 
 static struct bytes find_header(struct batch_record record, const char *name)

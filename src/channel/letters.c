@@ -69,7 +69,7 @@ static int end_letter(struct channel *ch, struct buf *line, const char *reason)
 	return err;
 }
 
-/* By these, a redelivery judges each letter by itself. */
+/* A letter's origin lets a redelivery judge the letter by itself. */
 static void put_origin(const struct channel *ch, struct buf *line)
 {
 	put_text(line, "series", progress_get_letters_series(&ch->next));

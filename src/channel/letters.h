@@ -11,7 +11,7 @@
 
 struct channel;
 
-struct letter {				/* of one of those kinds; it is valid during the callback */
+struct letter {				/* a record or a receipt; it is valid during the callback */
 	bool is_receipt;
 	const char *topic_id;
 	int32_t partition;
@@ -28,7 +28,7 @@ int letters_add_record(struct channel *ch, int32_t partition, const struct batch
 int letters_add_gap(struct channel *ch, int32_t partition, int64_t first, int64_t end, const char *reason);
 /* For a partition that an operator has resumed. new_offset is -1 if the topic no longer has the partition. */
 int letters_add_restart(struct channel *ch, int32_t partition, int64_t old_offset, int64_t new_offset);
-/* For a letter whose record is a row of this delivery. */
+/* Adds the receipt for a letter whose record is a row of this delivery. */
 int letters_add_receipt(struct channel *ch, const struct letter *letter);
 
 /* ---- letters_reader.c. These make one attempt, and return a bucket's error with ch->why. ---- */
@@ -38,7 +38,7 @@ int letters_list_files(struct channel *ch, json_t *ret_urls);
 /* Calls on_letter() for its records and receipts. E_BAD: it is damaged, which may show only after some calls. */
 int letters_read_file(struct channel *ch, const char *url, void (*on_letter)(void *ctx, const struct letter *letter),
 		      void *ctx);
-/* The same for a file's content, which is lines of JSON, or Parquet. False: it is damaged. */
+/* As letters_read_file(), for a file's content, which is lines of JSON, or Parquet. False: it is damaged. */
 bool letters_parse_file(struct bytes content, void (*on_letter)(void *ctx, const struct letter *letter), void *ctx);
 
 #endif

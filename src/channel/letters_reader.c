@@ -55,7 +55,7 @@ static void put_sized(struct buf *out, struct bytes value)
 	buf_put_str(out, str_of_bytes(value));
 }
 
-/* As a record has them in a batch. */
+/* Encodes the headers as a record has them in a batch. */
 static bool encode_headers(const json_t *headers, struct arena *arena, struct buf *out)
 {
 	for (size_t i = 0; i < json_array_size(headers); i++) {

@@ -52,10 +52,10 @@ struct progress {			/* starts zeroed */
 	int64_t rows, dead_letters, missed_offsets, objects;
 	int64_t last_letter_ms, last_gap_ms;	/* 0: there was none */
 	char last_gap[PROGRESS_GAP_BYTES];
-	int64_t redelivered;			/* of the dead letters; they count as rows too */
-	int64_t abandoned_letters;		/* of the commits that a rollback of the table has undone */
-	char redelivery[PROGRESS_TOKEN_BYTES];	/* the token of the last one that has ended, or "" */
-	char redelivery_refusal[PROGRESS_GAP_BYTES];	/* why that one has held letters back, or "" */
+	int64_t redelivered;			/* dead letters that have become rows; they count as rows too */
+	int64_t abandoned_letters;		/* letters whose commits a rollback of the table has undone */
+	char redelivery[PROGRESS_TOKEN_BYTES];	/* the token of the last finished redelivery, or "" */
+	char redelivery_refusal[PROGRESS_GAP_BYTES];	/* why that run has held letters back, or "" */
 
 	struct table_columns columns;		/* only of Parquet in S3, which has no catalog; fields may be NULL */
 	/* Only in Iceberg: */
@@ -65,7 +65,7 @@ struct progress {			/* starts zeroed */
 
 	/* Format 3. The JSON values may be NULL. Copies share them, so they are replaced and never changed. */
 	int64_t generation;		/* the number of the commit that has followed the topic's last restore, or 0 */
-	int64_t first_generation;	/* the same for its last creation */
+	int64_t first_generation;	/* the generation that has followed the topic's last creation, or 0 */
 	json_t *earlier_logs;		/* see resume/divergence.c */
 	json_t *undone_rows;		/* see resume/undone.c */
 	json_t *other_sinks;		/* an object; its keys are the groups of sinks that write other topics' rows */
@@ -80,7 +80,7 @@ static inline struct position position_at(int64_t offset, int32_t epoch)
 	return (struct position){ offset, offset - 1, NO_CHECKSUM, epoch };
 }
 
-/* Of a partition that it does not know, nothing is delivered. */
+/* Nothing is delivered of a partition that the progress does not know. */
 static inline struct position progress_get_position(const struct progress *progress, size_t partition)
 {
 	return partition < progress->positions_n ? progress->positions[partition] : position_at(0, -1);

@@ -64,7 +64,7 @@ static inline const char *channel_get_setting(const struct properties *propertie
 }
 
 bool channel_is_name(const char *text);
-/* Of PARTITION:OFFSET,... It sets those offsets, unless they are NULL. The partitions must be below n. */
+/* Parses PARTITION:OFFSET,... into `offsets`, which may be NULL. The partitions must be below n. */
 bool channel_parse_offsets(struct str text, int64_t *offsets, size_t n);
 /* False: why (CHANNEL_WHY_BYTES) names the setting, and says what it takes. */
 bool channel_settings_read(const struct properties *properties, struct channel_settings *ret, char *why);

@@ -45,7 +45,7 @@ def start(warehouse, cluster, channels, name, tmp_path):
 
 
 def read_statements(page, heading, table):
-    """Those of the first block of SQL below a heading of the manual."""
+    """The statements of the first block of SQL below a heading of the manual."""
     block = re.search(r"```sql\n(.*?)```", (DOCS / page).read_text().split(f"# {heading}\n")[1], re.DOTALL)[1]
     return [statement for statement in block.replace("sales.orders", table).split(";") if statement.strip()]
 
@@ -90,7 +90,7 @@ def list_upkeep(warehouse, table, age_s):
 
 
 def list_stored_numbers(warehouse, name):
-    """Those of all data files in the bucket, whether the table has them or not."""
+    """The numbers in all data files in the bucket, whether the table has them or not."""
     files = [pyarrow.parquet.read_table(io.BytesIO(content))
              for key, content in warehouse.objects(f"db/{name}/data/").items() if key.endswith(".parquet")]
     return {n for file in files if "n" in file.column_names for n in file["n"].to_pylist()}

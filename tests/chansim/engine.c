@@ -369,7 +369,7 @@ void engine_expire_abandoned(void)
 	world.cleanup.is_incremental = false;	/* as for every expiry by ids */
 }
 
-/* As Trino does, in the table's whole location. Nothing is being written, so it needs no least age. */
+/* Removes orphans in the table's whole location, as Trino does. Nothing is being written, so it needs no least age. */
 void engine_remove_orphans(void)
 {
 	const char *location = json_member_str(world.table, "location").p;

@@ -54,7 +54,7 @@ struct connector {
 	bool is_hidden;			/* only a channel that starts at its group may read that */
 };
 
-struct cleanup {			/* of the files, some time after another engine's expiry */
+struct cleanup {			/* the removal of files, some time after another engine's expiry */
 	json_t *expired, *kept;		/* arrays of snapshots; NULL: none is under way */
 	json_t *ancestors;		/* an index of the current snapshot's, before the expiry */
 	bool is_incremental;
@@ -175,7 +175,7 @@ struct world {
 	int64_t history_ms;		/* when that has happened */
 	int64_t point_ms;		/* and to when it has gone back */
 	unsigned histories_n;
-	struct uuid original_id;	/* this and the next: of the restore; zero: the channel may not ask for them */
+	struct uuid original_id;	/* the restore's source; zero: the channel may not ask for restored_ends */
 	int64_t restored_ends[PARTITIONS_MAX];
 	bool knows_ends;		/* the channel can learn them, one way or the other */
 
@@ -195,7 +195,7 @@ struct world {
 	bool has_two_names;		/* the processes are channels of different names */
 	bool had_wrong_clock;
 	bool refuses_tags;		/* while the faults last */
-	int64_t expired_ms;		/* when the channel last did */
+	int64_t expired_ms;		/* when the channel last expired a snapshot */
 	int64_t kept_n, kept_ms;	/* the table's policy for snapshots; 0: it has none */
 	int64_t cure_ms;		/* from then on, some of the poison can be converted; 0: never */
 	json_t *committed_files;	/* all files that a snapshot has ever had, as keys */
@@ -291,7 +291,7 @@ void catalog_set_current(int64_t id);
 void catalog_add_schema(const json_t *update);
 /* The summary of a channel's progress; null: no channel has made the snapshot. */
 struct str catalog_find_progress(const json_t *snapshot);
-/* Of the last commit. False: the table has none. */
+/* Reads the progress of the last commit. False: the table has none. */
 bool catalog_read_progress(struct progress *ret);
 
 /* engine.c */

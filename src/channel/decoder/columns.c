@@ -123,7 +123,7 @@ bool columns_look_alike(const char *a, const char *b)
 	}
 }
 
-/* Such as list_decimal_12_4. A time that its column does not hold stays the number or the string that it was. */
+/* Appends a name such as list_decimal_12_4. A time that its column does not hold stays a number or a string. */
 static void put_type_name(const json_t *type, bool keeps_raw_times, struct buf *out)
 {
 	for (int depth = 0; type && depth <= ROW_DEPTH_MAX; depth++) {

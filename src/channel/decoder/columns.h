@@ -29,7 +29,7 @@ int columns_find_second(const json_t *columns, const json_t *column, const json_
  * are on demand count only `with_all`. OK; E_BAD: the table is then of no use.
  */
 int columns_evolve(struct table_columns *table, const json_t *fields, bool with_all, char *why);
-/* The same, and `misfit`, one of the fields at any depth, gets a second column for the values that its first lacks. */
+/* As columns_evolve(), and the field `misfit`, at any depth, gets a second column for values that its first lacks. */
 int columns_evolve_for_misfit(struct table_columns *table, const json_t *fields, const json_t *misfit, char *why);
 
 #endif

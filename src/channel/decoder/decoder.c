@@ -305,7 +305,7 @@ static bool trusts_name(struct schema_decoder *d, const struct envelope *envelop
 	return envelope->id.number <= schemas->given.schema->id || schemas_find(schemas, envelope->id);
 }
 
-/* For a value that names no schema, or one that the registry lacks. */
+/* Chooses the settings' schema for a value that names no schema, or one that the registry lacks. */
 static void choose_given_schema(const struct call *call, size_t index, const struct envelope *envelope)
 {
 	struct schemas *schemas = &call->d->schemas;
@@ -542,7 +542,7 @@ static int decode_first_otherwise(const struct call *call)
 	}
 	if (error == OK)
 		error = decode_first_alone(call);
-	/* That the schema which it names does not fit is what its producer needs to know. */
+	/* A value's producer needs to know why the schema that the value names does not fit. */
 	if (error == OK && was_named && first->result == AS_REASON && !call->values[0].is_unfit)
 		give_reason(call, 0, str_of(reason));
 	return error;

@@ -44,7 +44,7 @@ struct step {				/* a value of the schema */
 	struct step *parts;
 	size_t parts_n;
 	struct step *second;		/* to the column for the values that `to` does not hold; may be NULL */
-	struct target *targets;		/* of a struct, as are the next two */
+	struct target *targets;		/* only a struct has targets, columns and slots */
 	size_t columns_n;
 	struct slot *slots;
 	const struct step *parent;

@@ -23,9 +23,9 @@ bool projection_drops_all(const struct projection *projection);
  * E_CONFLICT: a field that is on demand has a value and no column; E_RANGE: no column holds a value exactly.
  */
 int projection_apply(struct projection *projection, struct bytes row, struct buf *out, char *why);
-/* After E_RANGE: the field of that value. */
+/* The field for whose value projection_apply() has returned E_RANGE. */
 const json_t *projection_get_misfit(const struct projection *projection);
-/* After OK: sets `unstored` and `bypassed`, which are valid as long as the projection. */
+/* After projection_apply() has succeeded: sets `unstored` and `bypassed`, which are valid as long as the projection. */
 void projection_get_findings(const struct projection *projection, struct decoding *ret);
 
 #endif

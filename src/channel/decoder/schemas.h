@@ -29,7 +29,7 @@ struct schemas {			/* starts zeroed */
 	char *subject;
 	char *message;			/* may be NULL */
 	enum { FROM_RECORDS, FROM_SUBJECT, FROM_FILE } source;
-	bool needs_subject;		/* of keys: they have schemas only if the registry has the subject */
+	bool needs_subject;		/* keys have schemas only if the registry has the subject */
 	bool has_subject;		/* as the registry has said, which holds until subject_known_until_ms */
 	uint64_t subject_known_until_ms;
 	struct converter converter;

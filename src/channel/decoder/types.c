@@ -69,7 +69,7 @@ static struct column_type find_kind(enum column_kind kind)
 	return known[i];
 }
 
-/* Such as "long as timestamp-millis". */
+/* Parses a type's name such as "long as timestamp-millis". */
 static struct column_type parse_time(const char *name)
 {
 	static const struct {

@@ -32,9 +32,9 @@ struct column_type {
 	uint32_t bytes;			/* in a row; 0: it varies */
 	int precision, scale;		/* of a decimal */
 	const char *name;		/* borrowed */
-	/* Of a field whose number or string stands for a time (schema/protocol.h); otherwise COLUMN_UNKNOWN. */
+	/* The kind of time for which a number or a string stands (schema/protocol.h); otherwise COLUMN_UNKNOWN. */
 	enum column_kind time_kind;
-	int64_t time_unit_us;		/* of such a number, unless it is a date */
+	int64_t time_unit_us;		/* the unit of a number that stands for a time other than a date */
 };
 
 enum column_fit { FITS_NEVER, FITS_SOMETIMES, FITS_ALWAYS };

@@ -10,7 +10,7 @@
 
 struct policy {
 	int64_t retention_ms;
-	int64_t kept_n;			/* of the newest snapshots */
+	int64_t kept_n;			/* how many of the newest snapshots stay */
 };
 
 static int64_t get_id(const json_t *snapshot)
@@ -57,7 +57,7 @@ static struct policy read_policy(const json_t *table)
 	return (struct policy){ max(age_ms, 0), max(kept_n, 1) };
 }
 
-/* Of a history with so many snapshots. Each is in the metadata, which every commit and every query reads whole. */
+/* The retention depends on the number of snapshots, since every commit and every query reads them all. */
 static int64_t find_retention(const struct policy *policy, const struct expiry_rules *rules, size_t snapshots_n)
 {
 	if (rules->snapshots_max > 0 && snapshots_n > rules->snapshots_max)

@@ -42,7 +42,7 @@ static bool has_letters_in_table(const struct channel *ch)
 	char location[OBJECT_URL_BYTES];
 
 	files_locate_letters(ch, location);
-	/* Without the scheme, which may be s3a in the table's location. */
+	/* The comparison leaves out the scheme, which may be s3a in the table's location. */
 	struct str rest = str_of(strchr(location, ':'));
 
 	if (!str_skip_prefix(&rest, strchr(ch->destination->location, ':')))
@@ -106,7 +106,7 @@ int letters_tag_begin(struct channel *ch, struct letters_tag *tag)
 
 	/* A failure delays no record. The next round of maintenance asks for another commit. */
 	tag->is_wanted = tag->extends_old || letters_list_files(ch, urls) == OK;
-	/* Both names, since the staged file is the only copy while a channel stays down just after its commit. */
+	/* The tag lists a staged file too, which is the only copy if the channel stays down just after its commit. */
 	for (size_t i = 0; i < json_array_size(staged); i++)
 		json_array_extend(urls, json_array_get(staged, i));
 	if (tag->is_wanted)

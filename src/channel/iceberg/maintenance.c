@@ -15,7 +15,7 @@
 
 #define EXPIRED_AT_ONCE 100		/* each costs a request, during which no record is read */
 #define REMOVED_AT_ONCE 400
-#define FREED_MAX 100000		/* while the bucket refuses removals */
+#define FREED_MAX 100000		/* files that are remembered while the bucket refuses removals */
 #define METADATA_BYTES_WARNED (10 << 20)	/* AWS Glue refuses a table with twice as much */
 
 /* ---- removal ---- */
@@ -166,7 +166,7 @@ static int commit_expiry(struct channel *ch, const json_t *expired)
 		return err;
 	json_t *request = table_begin_request(ch, true), *metadata = NULL;
 
-	/* One update for each, because catalogs of Iceberg 1.8 and earlier refuse an update with several ids. */
+	/* Each snapshot gets an update, because catalogs of Iceberg 1.8 and earlier refuse one with several ids. */
 	for (size_t i = 0; i < json_array_size(expired); i++)
 		table_add_update(request, json_pack("{ss s[O]}", "action", "remove-snapshots", "snapshot-ids",
 						    json_object_get(json_array_get(expired, i), "snapshot-id")));

@@ -259,7 +259,7 @@ const json_t *metadata_find_ancestor_with(const json_t *table, const char *key)
 {
 	const json_t *snapshot = metadata_find_snapshot(table, metadata_get_current_id(table));
 
-	/* This is the case at nearly every commit, and needs no index. */
+	/* At nearly every commit the current snapshot has the key, which needs no index. */
 	if (metadata_get_progress(snapshot, key).len >= 0)
 		return snapshot;
 	json_t *history = metadata_list_history(table);

@@ -7,7 +7,7 @@
 #define NO_SNAPSHOT (-1)
 #define PROGRESS_KEY_BYTES (CHANNEL_NAME_MAX + 32)
 #define METADATA_LETTERS_KEY "moldau.dead-letters"	/* in the summary of a snapshot of letters_tag.c */
-#define METADATA_SINK_PREFIX "kafka.connect.offsets."	/* likewise, of Iceberg's sink for Kafka Connect */
+#define METADATA_SINK_PREFIX "kafka.connect.offsets."	/* in the summary of a snapshot of Iceberg's sink */
 
 /* The name under which a channel's progress is in summaries and in the table's properties. */
 void metadata_make_key(const char *channel, char ret[PROGRESS_KEY_BYTES]);

@@ -13,7 +13,7 @@ struct naming {
 	json_t *former;
 };
 
-/* Of a type, a column, an entry of the name mapping, or an array of those. */
+/* Works on a type, a column, an entry of the name mapping, or an array of those. */
 /* NOLINTNEXTLINE(misc-no-recursion): as deep as jansson parses */
 static void visit_columns(json_t *node, void (*on_column)(struct naming *, json_t *), struct naming *naming)
 {

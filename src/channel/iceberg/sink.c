@@ -155,7 +155,7 @@ static int64_t scan_response(void *ctx, const struct fetched *fetched)
 			scan_batch(scan, &head, batch, fetched->offset);
 		offset = max(offset, batch_last_offset(&head) + 1);
 	}
-	/* Not the last stable offset: the event's transaction may have ended for the group, and not yet here. */
+	/* The scan ends at the high watermark: a transaction may have ended for the group, and not yet here. */
 	return scan->has_found || offset >= data->high_watermark ? SOURCE_NO_OFFSET : offset;
 }
 

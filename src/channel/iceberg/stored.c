@@ -177,7 +177,7 @@ static int read_bound(struct channel *ch, const json_t *snapshot, const char *ke
 	return err == E_RANGE || err == E_NOENT ? OK : err;
 }
 
-/* To another engine's snapshot, before which the table has none of the channel. */
+/* The table was rolled back to another engine's snapshot, before which it has none of the channel. */
 static int find_after_rollback(struct channel *ch, const json_t *table, const char *key, const struct progress *last,
 			       struct stored *ret)
 {
@@ -194,7 +194,7 @@ static int find_after_rollback(struct channel *ch, const json_t *table, const ch
 		return OK;
 	progress_copy(&ret->most, last);
 	err = commit ? read_bound(ch, commit, key, last, &ret->most) : OK;
-	/* That commit has added no row, as a channel's first one does not. */
+	/* The abandoned commit may have added no row, like a channel's first. The table then has all its records. */
 	if (err == OK && has_same_rows)
 		err = read_bound(ch, commit, key, last, &ret->least);
 	return err;
@@ -344,7 +344,7 @@ int table_find_progress(struct channel *ch, const json_t *metadata, struct store
 
 /* ---- that of another name ---- */
 
-/* Of several, the one that has committed last. ret is "" if none has read this topic. */
+/* Finds the channel that has committed this topic's records last. ret is "" if there is none. */
 static int find_predecessor(struct channel *ch, bool only_by_id, char ret[CHANNEL_NAME_MAX + 1])
 {
 	json_t *metadata = json_incref(table_of(ch)->metadata), *names = metadata_list_channels(metadata);

@@ -64,7 +64,7 @@ int table_read_list(struct channel *ch, const char *url, struct manifest_list *l
 
 /* The columns of the current schema, with their former names, which it also notes in the progress. */
 json_t *names_list_columns(const json_t *table, struct progress *progress);
-/* The same columns as a catalog takes them. */
+/* The columns without their former names, as a catalog takes them. */
 json_t *names_strip_columns(const json_t *columns);
 
 /* ---- stored.c ---- */
@@ -94,7 +94,7 @@ struct new_snapshot {			/* starts zeroed */
 	int64_t assigned_row_ids;
 };
 
-/* For mem_free(). */
+/* The URL of a new file, for mem_free(). */
 char *table_make_url(struct channel *ch, enum table_file kind);
 /* Uploads the manifest of the files that it adds. */
 int snapshot_put_manifest(struct channel *ch, struct new_snapshot *snapshot, const struct data_file *files, size_t n);
@@ -129,10 +129,10 @@ struct letters_tag {			/* the new state of the tag, for one commit; starts zeroe
 
 /* Before the first attempt of a commit: decides whether that moves the tag, and uploads the manifest. */
 int letters_tag_begin(struct channel *ch, struct letters_tag *tag);
-/* Before each attempt. Results as snapshot_put_list(). */
+/* Uploads the tag's manifest list before each attempt of a commit. Results as snapshot_put_list(). */
 int letters_tag_put_list(struct channel *ch, struct letters_tag *tag, int64_t sequence);
 void letters_tag_add_updates(const struct channel *ch, const struct letters_tag *tag, int64_t time_ms, json_t *request);
-/* After a commit that has succeeded. */
+/* Notes whether the catalog has kept the tag in a commit that has succeeded. */
 void letters_tag_note_commit(struct channel *ch, const struct letters_tag *tag);
 /* Between deliveries: asks for a commit if the tag lacks letters, or reports that it cannot be moved. */
 void letters_tag_check(struct channel *ch);

@@ -33,7 +33,7 @@ static char *copy_text(const char *text)
 	return text ? mem_strdup(text, strlen(text)) : NULL;
 }
 
-/* For mem_free(). */
+/* Returns the buffer's text, for mem_free(). */
 static char *finish_text(struct buf *text)
 {
 	size_t len;
@@ -69,7 +69,7 @@ static void add_form_field(struct buf *form, const char *name, struct str value)
 	percent_encode(form, value.p, (size_t)value.len, "");
 }
 
-/* For mem_free(). */
+/* Returns the form with this scope, for mem_free(). */
 static char *add_scope(const struct buf *form, const char *scope)
 {
 	struct buf whole;

@@ -17,7 +17,7 @@ struct catalog_client {			/* starts zeroed, and owns its strings */
 	char *ca_file, *signing_name;
 	enum catalog_auth auth;
 	char *token_url, *token_form;	/* the request for an OAuth token */
-	char *other_token_form;		/* the same with the other default scope; NULL: the scope is set */
+	char *other_token_form;		/* the token's form with the other default scope; NULL: the scope is set */
 	char *authorization;		/* the header with the token; NULL: there is none yet */
 	uint64_t renew_at_us;		/* monotonic */
 };

@@ -24,8 +24,8 @@ struct facts {
 	bool has_new_id;
 	bool has_same_record;
 	bool has_current_note;		/* the group's offsets are from the log that the channel has read last */
-	const json_t *earlier_ends;	/* or else from this earlier one; may be NULL */
-	int64_t *recorded_ends;		/* of the cluster's restore from the channel's topic; may be NULL */
+	const json_t *earlier_ends;	/* the ends of an earlier log that the group's offsets are from, or NULL */
+	int64_t *recorded_ends;		/* the ends in the cluster's record of the topic's restore, or NULL */
 };
 
 static int64_t get_end(const json_t *ends, size_t partition, size_t which)

@@ -65,7 +65,7 @@ void plan_make_new_start(struct plan *plan, const char *basis)
 		plan_decide(range, position_at(range->start, range->epoch));
 }
 
-/* Of the records that the log still has. */
+/* Counts only the offsets that the log still has. */
 static int64_t count_unknown(const struct plan_range *range)
 {
 	return max(range->high.next - max(range->low.next, range->start), 0);
@@ -73,7 +73,7 @@ static int64_t count_unknown(const struct plan_range *range)
 
 /* ---- the answer ---- */
 
-/* Without a position of the operator's. False: the facts do not decide. */
+/* Chooses a partition's position if the operator has given none. False: the facts do not decide. */
 static bool choose_by_facts(const struct channel_settings *settings, const struct plan *plan, struct plan_range *range)
 {
 	range->chosen = range->high;

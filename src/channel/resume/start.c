@@ -6,7 +6,7 @@
 
 /* ---- the first progress ---- */
 
-/* With its counts, and with the letters that it has yet to publish. */
+/* Continues an earlier progress, with its counts and the letters that it has yet to publish. */
 static void continue_from(struct channel *ch, const struct progress *earlier, const struct plan *plan)
 {
 	int64_t number = ch->next.number;

@@ -47,7 +47,7 @@ static int check_group(struct channel *ch, const struct other_group *group)
 		return status_refuse(ch, CONCERN_START, CHANNEL_START_DELAYED,
 				     "the group %.250s has no offsets for the topic %s", group->name,
 				     ch->settings->topic);
-	/* Its members would deliver the same records as the channel. */
+	/* The group's members would deliver the same records as the channel. */
 	if (group->has_members)
 		return status_refuse(ch, CONCERN_START, CHANNEL_START_DELAYED,
 				     "the group %.250s still has members. Stop its consumers, or its connector",
@@ -240,7 +240,7 @@ static int ask_operator(struct channel *ch, const struct other_group *group)
 		move_to_group(group, &plan);
 		plan.basis = "The offsets of the connector's group say which records are new.";
 	}
-	/* With the last number, so that a rollback does not bring an answer back. */
+	/* The token has the last number, so that a rollback does not bring an answer back. */
 	(void)snprintf(token, sizeof token, "%s-%lld-%lld", ch->base.delivery, (long long)ch->last_number,
 		       (long long)ch->others.sink_sequence);
 	if (err == OK)

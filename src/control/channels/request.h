@@ -27,7 +27,7 @@ const char *channel_request_find_subject(const json_t *request);
 /* Whether values become columns. With moldau.columns AUTO this is false, and the registry decides. */
 bool channel_request_has_schema(const json_t *request);
 bool channel_request_needs_registry(const json_t *request);
-/* Of the Iceberg sink whose group it may start at. NULL: it starts at no group, or writes no table. */
+/* The control topic of the sink at whose group the channel starts. NULL: it has no start group, or no table. */
 const char *channel_request_find_control_topic(const json_t *request);
 
 /* A new object: the member `moldau` without its secrets, certificates and schema. */

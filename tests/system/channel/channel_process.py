@@ -80,7 +80,7 @@ class Channel:
         return self.wait_status("the plan to resume it", lambda status: "resume_plan" in status)["resume_plan"]
 
     def restart(self, settings):
-        """With these settings more."""
+        """Adds these settings to the channel's."""
         self.stop()
         self.settings |= settings
         return self.start()
