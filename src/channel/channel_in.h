@@ -35,6 +35,7 @@ struct stored {
 	int64_t last_number;
 	size_t channels_n;		/* the names under which the table has a progress */
 	struct other_writers others;
+	const json_t *abandoned_commit;	/* the snapshot that has told the progress after a rollback; may be NULL */
 
 	/* Without a progress: */
 	char lost_series[PROGRESS_ID_BYTES];	/* a trace shows that this one was here; or "" */

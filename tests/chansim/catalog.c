@@ -157,6 +157,18 @@ static void apply_update(const json_t *update)
 		remove_snapshot(json_integer_value(json_array_get(ids, 0)));
 }
 
+static bool expires_compaction(const json_t *updates)
+{
+	for (size_t i = 0; i < json_array_size(updates); i++) {
+		const json_t *id = json_array_get(json_object_get(json_array_get(updates, i), "snapshot-ids"), 0);
+		const json_t *snapshot = id ? metadata_find_snapshot(world.table, json_integer_value(id)) : NULL;
+
+		if (str_is(metadata_get_progress(snapshot, "operation"), "replace"))
+			return true;
+	}
+	return false;
+}
+
 static bool is_acceptable(const json_t *update)
 {
 	const json_t *snapshot = json_object_get(update, "snapshot");
@@ -186,6 +198,8 @@ int catalog_apply(const json_t *request)
 	for (size_t i = 0; i < json_array_size(updates); i++)
 		if (!is_acceptable(json_array_get(updates, i)))
 			return E_BAD;
+	if (expires_compaction(updates))
+		engine_log_metadata();
 	for (size_t i = 0; i < json_array_size(updates); i++)
 		apply_update(json_array_get(updates, i));
 	return OK;

@@ -286,8 +286,7 @@ static bool is_referenced(int64_t id)
 	return false;
 }
 
-/* A catalog keeps the earlier versions of the metadata. The model has only what an expiry is about to lose. */
-static void log_metadata(void)
+void engine_log_metadata(void)
 {
 	if (!json_object_get(world.table, "metadata-log"))
 		json_object_set_new(world.table, "metadata-log", json_array());
@@ -316,7 +315,7 @@ static void expire(bool (*is_chosen)(const json_t *snapshot, const json_t *ances
 		.due_ms = world.now_ms + draw((uint32_t)world.settings.removal_delay_ms / 2),
 	};
 
-	log_metadata();
+	engine_log_metadata();
 	for (size_t i = json_array_size(snapshots); i-- > 0;) {
 		json_t *snapshot = json_array_get(snapshots, i);
 

@@ -304,6 +304,8 @@ void engine_expire(void);
 void engine_expire_abandoned(void);
 void engine_clean_up_if_due(void);
 void engine_forget_cleanup(void);
+/* A catalog keeps the earlier versions of the metadata. The model has only what an expiry is about to lose. */
+void engine_log_metadata(void);
 void engine_remove_orphans(void);
 
 /* values.c */

@@ -185,8 +185,10 @@ static int find_after_rollback(struct channel *ch, const json_t *table, const ch
 	const json_t *commit = find_abandoned_commit(table, key, &has_same_rows);
 	int err = commit ? read_from_list(ch, commit, true, &ret->progress) : E_RANGE;
 
-	if (err == OK)
+	if (err == OK) {
 		note_rollback(last, &ret->progress);
+		ret->abandoned_commit = commit;
+	}
 	if (err != E_RANGE)
 		return err;
 	memcpy(ret->lost_series, last->series, sizeof ret->lost_series);

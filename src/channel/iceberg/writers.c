@@ -122,6 +122,9 @@ void writers_find(const struct channel *ch, const json_t *table, const char *nam
 		return;
 	if (follows_commit(snapshot, &ret->progress))
 		return;
+	/* The channel has delivered on top of those commits before. A commit that passes a turn adds no row. */
+	if (read_summary_count(ret->abandoned_commit, "added-records") > 0)
+		return;
 	others->may_have_added = true;
 	/* The commits for other topics expire all the time, and would suspend a quiet topic's channel at each start. */
 	if (!has_other_topics)

@@ -142,14 +142,20 @@ def test_metadata_beyond_64_mib_stops_no_commit_and_shrinks_without_an_engine(cl
 # ---- rollbacks, and other writers ----
 
 
-def test_a_rollback_to_a_compaction_before_which_all_has_expired_needs_no_operator(cluster, lake, start):
-    channel = start("compacted", [VALUE])
+@pytest.mark.parametrize("is_stopped", [False, True])
+def test_a_rollback_to_a_compaction_before_which_all_has_expired_needs_no_operator(cluster, lake, start, is_stopped):
+    channel = start(f"compacted{is_stopped}", [VALUE])
     channel.wait_rows(1)
-    compaction = lake.commit_same_files("db.t", {})
+    for _ in range(3):
+        compaction = lake.commit_same_files("db.t", {})
     deliver(cluster, channel, 2)
     deliver(cluster, channel, 3)
     expire_before(lake, compaction)
+    if is_stopped:
+        channel.stop()
     lake.set_current("db.t", compaction)
+    if is_stopped:
+        channel.start()
     assert deliver(cluster, channel, 4)["rows"] == lake.count_rows("db.t") == 4
 
 
