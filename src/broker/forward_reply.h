@@ -2,6 +2,7 @@
 #ifndef BROKER_FORWARD_REPLY_H
 #define BROKER_FORWARD_REPLY_H
 
+#include "base/be.h"
 #include "base/buf.h"
 #include "base/mem.h"
 #include "broker/forward.h"
