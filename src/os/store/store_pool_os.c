@@ -396,10 +396,10 @@ static void end_job(struct thread *thread, int err)
  */
 static void trim_heaps_if_due(struct pool *pool)
 {
-	if (now_us() < pool->trimmed_us + TRIM_US)
-		return;
-	pool->trimmed_us = now_us();
-	malloc_trim(0);
+	uint64_t last_us = pool->trimmed_us, now = now_us();
+
+	if (now >= last_us + TRIM_US && atomic_compare_exchange_strong(&pool->trimmed_us, &last_us, now))
+		malloc_trim(0);
 }
 
 static void *thread_main(void *arg)
@@ -716,6 +716,7 @@ struct store *store_pool_new(struct loop_os *loop, struct store_backend *backend
 	pool->store.calls = &calls;
 	pool->store.has_versions = backend->has_versions;
 	pool->backend = backend;
+	pool->trimmed_us = now_us();
 	for (int i = 0; i < LANES; i++)
 		pool->lanes[i] = (struct lane){
 			.pool = pool,
