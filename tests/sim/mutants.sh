@@ -29,7 +29,7 @@ list() {
 	CUT_KEEPS_GENERATION    2      300     T14
 	GENERATION_NOT_KEPT     62      6000    T14
 	ROLL_KEEPS_RESERVE      1      300     T15
-	RESERVE_OUTLIVES_ROLL   32      300     T15
+	RESERVE_OUTLIVES_ROLL   171     300     T15
 	ONE_VERSION             6       300     W2
 	READER_NO_RECHECK       60      4000    W4 W5 W9 L1
 	DEDUP_FORGOTTEN         16     300     W2
@@ -40,9 +40,9 @@ list() {
 	FOLDER_NOT_SYNCED       1       300     W1 W3
 	FILES_BEFORE_STATE      1404    5000    W1 W3
 	SNAPSHOT_EARLY          1      300     L4
-	ABORTED_NOT_SYNCED      3       300     W9
+	ABORTED_NOT_SYNCED      4       300     W9
 	ABORTED_NOT_CUT         1952    6000    W9
-	INDEX_NOT_CUT           43      300     L6
+	INDEX_NOT_CUT           41      300     L6
 	TAIL_NOT_WRITTEN        500     5000    L1 W1 W3
 	INDEX_UNCOMMITTED       45      5000    L6
 	END
@@ -58,11 +58,11 @@ compacted() {
 journaled() {
 	cat <<-END
 	JOURNAL_NOT_REPLAYED       1    300     W1
-	JOURNAL_RESET_EARLY        3    300     W1
-	JOURNAL_NEW_SEGMENT        21   1000    W1
+	JOURNAL_RESET_EARLY        7    300     W1
+	JOURNAL_NEW_SEGMENT        35   1000    W1
 	JOURNAL_REPLAY_NOT_SYNCED  6    1000    W1
-	JOURNAL_IGNORES_TRUNCATION 62   2000    W1
-	JOURNAL_ANY_TOPIC          62   2000    W1
+	JOURNAL_IGNORES_TRUNCATION 20   2000    W1
+	JOURNAL_ANY_TOPIC          86   2000    W1
 	END
 }
 journaled_compacted() {
