@@ -23,8 +23,9 @@ static bool has_cause(struct str code)
 {
 	if (str_is(code, "destination_missing"))
 		return world.was_dropped || world.was_replaced;
+	/* If the old snapshots of a replaced table have expired, nothing leads back to the channel's last commit. */
 	if (str_is(code, "destination_has_rows"))
-		return world.connector.turns > 0;
+		return world.connector.turns > 0 || world.was_replaced;
 	return world.history != HISTORY_KEPT;
 }
 
