@@ -47,7 +47,8 @@ EXTRA_DIST += proto/control/scaling.def
 src_control_libcontrol_a_SOURCES += %D%/operations/trial.c %D%/operations/trial.h %D%/operations/revision.c \
 	%D%/operations/revision.h %D%/operations/lost_machine.c %D%/operations/lost_machine.h
 src_control_libcontrol_a_SOURCES += %D%/store/copies.c %D%/store/copies.h %D%/store/lost_state.c %D%/store/lost_state.h
-src_control_libcontrol_a_SOURCES += %D%/store/copy_format.c %D%/store/copy_format.h
+src_control_libcontrol_a_SOURCES += %D%/store/copy_format.c %D%/store/copy_format.h %D%/store/lineage.c \
+	%D%/store/lineage.h
 src_control_libcontrol_a_SOURCES += %D%/health.c %D%/health.h
 src_control_libcontrol_a_SOURCES += %D%/balancing/balancer.c %D%/balancing/balancer.h %D%/balancing/surveyor.c \
 	%D%/balancing/surveyor.h %D%/api/services/rebalancing.c %D%/balancing/history.c %D%/balancing/history.h \

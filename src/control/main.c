@@ -48,12 +48,15 @@
 #include "os/work_os.h"
 
 #define ACCESS_KEY_VARIABLE "MOLDAU_ACCESS_KEY"
+#define DEFAULT_KEY_FILE "backup.key"	/* in the data directory, as is the next */
+#define AFRESH_FILE "start-afresh-used"
 #define EXIT_USAGE 2
 #define FRAMES_MAX (256u << 20)		/* bytes of frames from quorum nodes that are in memory at once */
 #define LOCK_WAIT_MS 2000		/* for a predecessor that was just killed */
 #define LOCK_POLL_MS 20
 #define LAUNCHER_POLL_US 50000
 #define RESERVE_CHECK_US 200000
+#define MARK_REMOVAL_US 3000000		/* for a request to reach Kubernetes' API server */
 #define RESIGN_US 100000		/* for the end of the session to reach the store */
 
 struct daemon {
@@ -140,6 +143,30 @@ static void warn_of_exposure(const struct daemon *d)
 		       "One without clientAuthentication is open to whoever reaches these ports.");
 }
 
+static bool asks_to_start_afresh(const struct daemon *d)
+{
+	return strcmp(d->options.start_afresh, "true") == 0;
+}
+
+/* A setting that a state has already run with was not given for the loss of that state. */
+static bool is_afresh_used(const struct daemon *d)
+{
+	if (options_use_kubernetes(&d->options))
+		return kubernetes_launcher_is_afresh_used(d->control.launcher);
+	return access(AFRESH_FILE, F_OK) == 0;
+}
+
+static void set_afresh_used(struct daemon *d, bool value)
+{
+	if (options_use_kubernetes(&d->options))
+		kubernetes_launcher_set_afresh_used(d->control.launcher, value);
+	else if (!value)
+		unlink(AFRESH_FILE);
+	else if (fs_ensure_file(AFRESH_FILE, "true\n", 0600) != OK)
+		log_os("control", LOG_OS_WARN, "cannot note that start-afresh was used", strerror(errno),
+		       "Remove that setting.");
+}
+
 static void start_serving(struct daemon *d)
 {
 	const char *env_file = d->options.env_file ? d->options.env_file : "aws.env";
@@ -158,6 +185,7 @@ static void start_serving(struct daemon *d)
 	char endpoint[300];
 
 	d->serving = true;
+	set_afresh_used(d, asks_to_start_afresh(d));
 	if (d->forwarder)
 		forwarder_close(d->forwarder);
 	if (options_use_kubernetes(&d->options))
@@ -246,6 +274,13 @@ static bool check_tiered_storage(struct daemon *d)
 	return true;
 }
 
+static void exit_for_lost_state(struct loop_timer *timer)
+{
+	struct daemon *d = timer->user;
+
+	fail_startup(d, LOST_STATE_MESSAGE, d->lost_state.evidence, d->lost_state.advice);
+}
+
 /* A replica stays up: the restore runs in its pod, and ends it. */
 static bool check_state_is_not_lost(struct daemon *d)
 {
@@ -253,11 +288,21 @@ static bool check_state_is_not_lost(struct daemon *d)
 	const char *namespace = o->store ? kubernetes_launcher_namespace(d->control.launcher) : NULL;
 	struct lost_state *lost = &d->lost_state;
 
-	if (strcmp(o->start_afresh, "true") == 0 ||
-	    !lost_state_detect(&d->control, namespace, o->store ? o->kubernetes.installation : NULL, lost))
+	if (!asks_to_start_afresh(d))
+		set_afresh_used(d, false);
+	else if (!is_afresh_used(d))
+		return true;
+	lost->is_afresh_used = asks_to_start_afresh(d);
+	if (!lost_state_detect(&d->control, namespace, o->store ? o->kubernetes.installation : NULL, lost))
 		return true;
 	if (!o->store) {
-		fail_startup(d, LOST_STATE_MESSAGE, lost->evidence, lost->advice);
+		bool is_removing_mark = !asks_to_start_afresh(d) && is_afresh_used(d);
+
+		d->start_timer.fire = exit_for_lost_state;
+		if (is_removing_mark)
+			d->control.loop->calls->timer_set(d->control.loop, &d->start_timer, MARK_REMOVAL_US);
+		else
+			exit_for_lost_state(&d->start_timer);
 		return false;
 	}
 	log_os("control", LOG_OS_ERROR, LOST_STATE_MESSAGE, lost->evidence, lost->advice);
@@ -599,7 +644,7 @@ static void configure_backups(struct daemon *d)
 	bool creates_key = !d->options.backup_key_file && !options_use_kubernetes(&d->options);
 	bool has_program = spawn_find_program("moldau", BINDIR, d->command_program, sizeof d->command_program);
 
-	snprintf(d->default_key_file, sizeof d->default_key_file, "%s/backup.key", d->directory);
+	snprintf(d->default_key_file, sizeof d->default_key_file, "%s/" DEFAULT_KEY_FILE, d->directory);
 	d->control.backup = (struct control_backup){
 		.key_file = creates_key ? d->default_key_file : d->options.backup_key_file,
 		.creates_key = creates_key,
@@ -675,7 +720,8 @@ static int stop_clusters(struct daemon *d, char *why)
 static bool restore_state(struct daemon *d, char *why)
 {
 	const struct options *o = &d->options;
-	const struct copy_request request = { o->restore_from_bucket, o->backup_key_file, d->chosen_key.secret };
+	const char *key_file = o->backup_key_file ? o->backup_key_file : DEFAULT_KEY_FILE;
+	const struct copy_request request = { o->restore_from_bucket, key_file, d->chosen_key.secret };
 	json_t *backup = o->restore ? backup_load(o->restore, why) :
 				      copies_fetch(d->loop, d->tiered_storage, &request, why);
 	bool succeeded = backup && backup_restore(d->loop, &d->store_address, backup, why);

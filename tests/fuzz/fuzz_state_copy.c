@@ -41,6 +41,24 @@ static void try_as_object(const uint8_t *p, size_t n)
 	json_decref(backup);
 }
 
+static void try_with_both_secrets(struct str text, struct rng *rng)
+{
+	const struct copy_secrets both = SECRETS;
+	const struct copy_secrets each[] = { { .key_file = both.key_file }, { .root_key = both.root_key } };
+	size_t bytes;
+	uint8_t *sealed = copy_seal_for_all(text, &both, &bytes);
+	json_t *expected = json_loadb(text.p, (size_t)text.len, 0, NULL);
+	json_t *opened = open_copy(sealed, bytes, each[rng_below(rng, 2)]);
+
+	must(expected ? json_equal(opened, expected) : !opened);
+	must(!open_copy(sealed, bytes, (struct copy_secrets){ 0 }));
+	must(!open_copy(sealed, bytes, (struct copy_secrets){ both.root_key, both.key_file }));
+	must(!open_copy(sealed, rng_below(rng, (uint32_t)bytes), both));
+	json_decref(expected);
+	json_decref(opened);
+	mem_free(sealed);
+}
+
 static void try_as_content(struct str text, struct rng *rng)
 {
 	bool uses_file = rng_below(rng, 2);
@@ -49,6 +67,7 @@ static void try_as_content(struct str text, struct rng *rng)
 				    uses_file ? SECRETS.key_file : SECRETS.root_key, &bytes);
 	json_t *expected = json_loadb(text.p, (size_t)text.len, 0, NULL), *opened = open_copy(sealed, bytes, SECRETS);
 
+	try_with_both_secrets(text, rng);
 	must(expected ? json_equal(opened, expected) : !opened);
 	must(!open_copy(sealed, bytes, (struct copy_secrets){ SECRETS.root_key, SECRETS.key_file }));
 	must(!open_copy(sealed, bytes, (struct copy_secrets){ STR(""), STR("") }));

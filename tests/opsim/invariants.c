@@ -183,7 +183,7 @@ void check_old_claim(struct machine *m, int number)
 
 void check_lost_state(const struct control *control)
 {
-	struct lost_state lost;
+	struct lost_state lost = { 0 };
 
 	if (machine_volume(machine_find(true, 1))->serial && !lost_state_detect(control, NULL, NULL, &lost))
 		violate("LAST-COPY", "an empty control plane would start afresh beside a cluster");

@@ -3,7 +3,7 @@ check_PROGRAMS += tests/unit/test_control.tap
 TESTS += tests/unit/test_control.tap
 tests_unit_test_control_tap_SOURCES = %D%/control/test_option_values.c %D%/control/test_growth.c \
 	%D%/control/test_sigv4.c %D%/control/test_heal_plan.c %D%/broker/test_disk_health.c %D%/broker/test_series.c
-tests_unit_test_control_tap_SOURCES += %D%/control/test_balancing_rules.c
+tests_unit_test_control_tap_SOURCES += %D%/control/test_balancing_rules.c %D%/control/test_lineage.c
 tests_unit_test_control_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
 tests_unit_test_control_tap_LDADD = src/broker/libagent.a src/broker/libhost.a $(CONTROL_LIBS) $(CRITERION_LIBS)
 endif

@@ -284,6 +284,43 @@ void kubernetes_launcher_publish(struct launcher *l, json_t *credentials)
 	publish_credentials(&k->publish_timer);
 }
 
+static const char *format_afresh_name(const struct kubernetes_launcher *k, char ret[MANIFEST_NAME_BYTES])
+{
+	snprintf(ret, MANIFEST_NAME_BYTES, "%s-start-afresh-used", k->options.installation);
+	return ret;
+}
+
+bool kubernetes_launcher_is_afresh_used(struct launcher *l)
+{
+	char name[MANIFEST_NAME_BYTES];
+
+	return kube_find(&kubernetes_of(l)->objects, KUBE_SECRET, format_afresh_name(kubernetes_of(l), name)) != NULL;
+}
+
+static void write_afresh_mark(struct loop_timer *timer)
+{
+	struct kubernetes_launcher *k = timer->user;
+	char name[MANIFEST_NAME_BYTES], why[CONTROL_WHY_BYTES];
+
+	format_afresh_name(k, name);
+	int err = k->is_afresh_used ? kube_ensure(&k->objects, KUBE_SECRET, manifest_mark(&k->options, name), why) :
+				      kube_delete(&k->objects, KUBE_SECRET, name, KUBE_DEFAULT_GRACE, why);
+
+	warn_if_refused(k, err, why);
+	if (err != OK)
+		k->loop->calls->timer_set(k->loop, timer, PUBLISH_INTERVAL_US);
+}
+
+void kubernetes_launcher_set_afresh_used(struct launcher *l, bool value)
+{
+	struct kubernetes_launcher *k = kubernetes_of(l);
+
+	k->is_afresh_used = value;
+	k->afresh_timer.fire = write_afresh_mark;
+	k->afresh_timer.user = k;
+	write_afresh_mark(&k->afresh_timer);
+}
+
 static int save_state(struct launcher *l, const char *text, char *why)
 {
 	struct kubernetes_launcher *k = kubernetes_of(l);

@@ -48,5 +48,8 @@ bool kubernetes_launcher_is_ready(const struct launcher *l);
 const char *kubernetes_launcher_namespace(const struct launcher *l);
 /* Keeps this object of strings, which it takes over, in the Secret INSTALLATION-credentials. */
 void kubernetes_launcher_publish(struct launcher *l, json_t *credentials);
+/* Whether the Secret INSTALLATION-start-afresh-used exists; and makes it so, for however long that takes. */
+bool kubernetes_launcher_is_afresh_used(struct launcher *l);
+void kubernetes_launcher_set_afresh_used(struct launcher *l, bool value);
 
 #endif

@@ -17,7 +17,8 @@ struct kubernetes_launcher {
 	char identity[160], values_digest[MANIFEST_DIGEST_BYTES];
 	struct store_watch *store;	/* kept by store_volumes.c; may be NULL */
 	struct loop *loop;
-	struct loop_timer publish_timer;
+	struct loop_timer publish_timer, afresh_timer;
+	bool is_afresh_used;
 	json_t *credentials;
 	uint64_t warned_ms;
 	bool may_not_evict;		/* its Role does not allow it */

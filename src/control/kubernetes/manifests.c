@@ -339,6 +339,11 @@ json_t *manifest_state(const struct kubernetes_options *options, const char *tex
 	return build_object(KUBE_SECRET, name, (struct owner){ .options = options }, NULL, data);
 }
 
+json_t *manifest_mark(const struct kubernetes_options *options, const char *name)
+{
+	return build_object(KUBE_SECRET, name, (struct owner){ .options = options }, NULL, json_object());
+}
+
 /* maxUnavailable would not count a node that is stopped, because its StatefulSet then has no replica. */
 json_t *manifest_budget(const struct kubernetes_options *options, const struct cluster *cluster, enum node_kind kind,
 			bool is_closed)

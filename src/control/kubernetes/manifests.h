@@ -56,6 +56,8 @@ json_t *manifest_budget(const struct kubernetes_options *options, const struct c
 json_t *manifest_credentials(const struct kubernetes_options *options, json_t *values);
 /* The Secret INSTALLATION-state, with a backup of the control plane's state. */
 json_t *manifest_state(const struct kubernetes_options *options, const char *text);
+/* An empty Secret of the installation. */
+json_t *manifest_mark(const struct kubernetes_options *options, const char *name);
 
 /* These three are for a channel of a cluster that exists. files: their contents by their names. */
 struct managed_channel;

@@ -383,6 +383,22 @@ static void report_logins(json_t *records)
 	      stderr);
 }
 
+/* The control plane that made the backup may still run, and its copies in the bucket must stay its own. */
+static void renew_state_id(json_t *records)
+{
+	char id[RECORD_UUID_BYTES];
+	const char *path;
+	json_t *record;
+
+	json_object_foreach(records, path, record) {
+		if (find_table(path) != STORE_AUTHORITIES || !authority_json_state_id(record))
+			continue;
+		record_uuid(id);
+		authority_put_restored_from(record, json_incref(authority_json_state_id(record)));
+		authority_put_state_id(record, json_string(id));
+	}
+}
+
 bool backup_restore(struct loop_os *loop, const struct store_address *store, json_t *backup, char *why)
 {
 	json_t *records = record_get(backup, "records");
@@ -393,6 +409,7 @@ bool backup_restore(struct loop_os *loop, const struct store_address *store, jso
 	}
 	struct session s = { .loop = loop, .store = store, .batch = json_array(), .why = why };
 
+	renew_state_id(records);
 	s.client = store_connect(store, TIMEOUT_S * 1000, &(struct q_events){ 0 }, NULL);
 	bool succeeded = read_store(&s) && check_store_is_new(&s, records);
 

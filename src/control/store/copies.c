@@ -15,6 +15,7 @@
 #include "control/store/backup.h"
 #include "control/store/copy_format.h"
 #include "control/store/election.h"
+#include "control/store/lineage.h"
 #include "control/store/store.h"
 #include "control/tiered_storage.h"
 #include "io/store.h"
@@ -25,6 +26,7 @@
 #define COPY_BYTES_MAX (1u << 30)
 #define INTERVAL_US 3000000
 #define RETRY_MS 15000
+#define LOOK_INTERVAL_MS 15000		/* for the marks of restored states */
 #define PATIENCE_MS 60000		/* before a copy that is not written becomes a problem of health */
 #define COPIES_KEPT 20
 #define PAGE_ENTRIES 100
@@ -53,6 +55,9 @@ struct copier {
 	struct store_entry page[PAGE_ENTRIES];
 	int64_t sequence;		/* the highest that was listed */
 	json_t *listed;			/* the keys, oldest first */
+	json_t *marks;			/* that were listed, by name */
+	uint64_t look_ms;
+	bool is_origin_marked;
 };
 
 /* ---- secrets ---- */
@@ -72,15 +77,14 @@ static struct str trim_secret(const char *text)
 static size_t seal(struct copier *c)
 {
 	const char *root_secret = keys_find_secret(c->control->store, c->root_key);	/* NULL: it is revoked */
-	char *file_text = read_key_file(c->key_file);
-	struct str secret = c->key_file ? trim_secret(file_text) : str_of(root_secret);
-	enum copy_secret_kind kind = c->key_file ? COPY_BY_KEY_FILE : COPY_BY_ROOT_KEY;
+	char *file_text = read_key_file(c->control->backup.key_file);
+	struct copy_secrets secrets = { .key_file = trim_secret(file_text) };
 	size_t bytes = 0;
 
+	if (!c->key_file)		/* the operator may not have kept the file that was made by default */
+		secrets.root_key = str_of(root_secret);
 	mem_free(c->sealed);
-	c->sealed = NULL;
-	if (secret.len > 0)
-		c->sealed = copy_seal(str_of(c->text), kind, secret, &bytes);
+	c->sealed = copy_seal_for_all(str_of(c->text), &secrets, &bytes);
 	mem_free(file_text);
 	return bytes;
 }
@@ -265,6 +269,52 @@ static void put_copy(struct copier *c)
 				     .put = { .file = -1, .memory = c->sealed, .memory_len = bytes } });
 }
 
+static void on_marked(struct store_op *op, int err)
+{
+	struct copier *c = op->user;
+
+	if (err != OK) {
+		mark_as_due(&c->bucket);	/* so that health reports it */
+		fail_upload(c, op->message);
+		return;
+	}
+	c->is_origin_marked = true;	/* that mark is the first */
+	c->is_busy = false;
+	c->look_ms = 0;
+}
+
+static void put_mark(struct copier *c, const char *state_id, const char *kind, const char *restored_id)
+{
+	static uint8_t content[] = { '\n' };
+
+	snprintf(c->key, sizeof c->key, PREFIX "%.36s/%s%.64s", state_id, kind, restored_id);
+	submit(c, (struct store_op){ .action = STORE_PUT, .key = c->key, .done = on_marked,
+				     .put = { .file = -1, .memory = content, .memory_len = sizeof content } });
+}
+
+static void put_next_object(struct copier *c)
+{
+	const char *origin = authority_get_restored_from(certificates_server_record(c->control)), *mark;
+	json_t *value;
+
+	if (origin[0] && !c->is_origin_marked) {
+		put_mark(c, origin, LINEAGE_RESTORED, get_state_id(c->control));
+		return;
+	}
+	json_object_foreach(c->marks, mark, value) {
+		const char *restored_id = lineage_read_mark(c->marks, mark);
+
+		if (restored_id) {
+			put_mark(c, get_state_id(c->control), LINEAGE_OUTLIVED, restored_id);
+			return;
+		}
+	}
+	if (c->bucket.due_ms > 0)
+		put_copy(c);
+	else
+		c->is_busy = false;
+}
+
 static void on_listed(struct store_op *op, int err)
 {
 	struct copier *c = op->user;
@@ -278,11 +328,13 @@ static void on_listed(struct store_op *op, int err)
 
 		if (sequence > 0)
 			json_array_append_new(c->listed, json_string(c->page[i].key));
+		else
+			json_object_set_new(c->marks, c->page[i].key + strlen(c->prefix), json_true());
 		if (sequence > c->sequence)
 			c->sequence = sequence;
 	}
 	if (!op->list.ret_more) {
-		put_copy(c);
+		put_next_object(c);
 		return;
 	}
 	op->list.after = c->page[op->list.ret_n - 1].key;
@@ -293,6 +345,8 @@ static void begin_upload(struct copier *c)
 {
 	c->is_busy = true;
 	json_array_clear(c->listed);
+	json_object_clear(c->marks);
+	c->look_ms = control_now_ms() + LOOK_INTERVAL_MS;
 	snprintf(c->prefix, sizeof c->prefix, PREFIX "%.36s/", get_state_id(c->control));
 	submit(c, (struct store_op){ .action = STORE_LIST, .key = c->prefix, .done = on_listed,
 				     .list = { .entries = c->page, .cap = PAGE_ENTRIES } });
@@ -347,7 +401,9 @@ static void on_timer(struct loop_timer *timer)
 	update_copy(c);
 	if (c->launcher.due_ms > 0)
 		save_with_launcher(c);
-	if (c->bucket.due_ms > 0 && !c->is_busy && control_now_ms() >= c->retry_ms)
+	bool is_look_due = c->objects && get_state_id(control)[0] && control_now_ms() >= c->look_ms;
+
+	if ((c->bucket.due_ms > 0 || is_look_due) && !c->is_busy && control_now_ms() >= c->retry_ms)
 		begin_upload(c);
 	report_failure(c);
 }
@@ -362,6 +418,7 @@ void copies_start(struct control *control, const char *key_file, const char *roo
 	if (!c.objects && !control->launcher->calls->save_state)
 		return;
 	c.listed = json_array();
+	c.marks = json_object();
 	on_timer(&c.timer);
 }
 
@@ -393,21 +450,34 @@ static bool run_request(struct reader *r, struct store_op *op)
 	return r->err == OK;
 }
 
-/* Fills `newest` with { key, bytes } by the id of each state. */
-static bool list_states(struct reader *r, json_t *newest)
+static void add_entry(json_t *states, const struct store_entry *entry)
+{
+	const char *id = entry->key + strlen(PREFIX);
+	size_t id_len = strcspn(id, "/");
+
+	if (!id[id_len] || entry->bytes > COPY_BYTES_MAX)
+		return;
+	if (!json_object_getn(states, id, id_len))
+		json_object_setn_new(states, id, id_len, json_object());
+	json_t *state = json_object_getn(states, id, id_len);
+
+	if (copy_parse_sequence(entry->key) > 0)
+		json_object_update_new(state,
+				       json_pack("{s:s, s:I}", "key", entry->key, "bytes", (json_int_t)entry->bytes));
+	else if (strchr(id + id_len, '-'))
+		json_object_set_new(state, id + id_len + 1, json_true());
+}
+
+/* Fills `states` as lineage.h describes. */
+static bool list_states(struct reader *r, json_t *states)
 {
 	struct store_entry *page = mem_alloc(PAGE_ENTRIES * sizeof *page);
 	struct store_op op = { .action = STORE_LIST, .key = PREFIX, .list = { .entries = page, .cap = PAGE_ENTRIES } };
 	bool is_listed = false;
 
 	while (!is_listed && run_request(r, &op)) {
-		for (uint32_t i = 0; i < op.list.ret_n; i++) {
-			const char *id = page[i].key + strlen(PREFIX);
-
-			if (strchr(id, '/') && copy_parse_sequence(page[i].key) > 0 && page[i].bytes <= COPY_BYTES_MAX)
-				json_object_setn_new(newest, id, strcspn(id, "/"), json_pack(
-					"{s:s, s:I}", "key", page[i].key, "bytes", (json_int_t)page[i].bytes));
-		}
+		for (uint32_t i = 0; i < op.list.ret_n; i++)
+			add_entry(states, &page[i]);
 		is_listed = !op.list.ret_more;
 		if (!is_listed)
 			op.list.after = page[op.list.ret_n - 1].key;
@@ -416,19 +486,25 @@ static bool list_states(struct reader *r, json_t *newest)
 	return is_listed;
 }
 
-static const json_t *choose_state(json_t *newest, const char *state_id, char *why)
+static const json_t *choose_state(json_t *states, const char *wanted, char *why)
 {
-	const char *id;
-	json_t *copy;
+	const char *chosen = lineage_choose(states, wanted), *id;
+	char others[CONTROL_WHY_BYTES - 100] = "";
+	json_t *state;
 
-	if (strcmp(state_id, COPIES_ONLY_STATE) == 0 && json_object_size(newest) == 1)
-		return json_object_iter_value(json_object_iter(newest));
-	if (json_object_get(newest, state_id))
-		return json_object_get(newest, state_id);
-	snprintf(why, CONTROL_WHY_BYTES, "%s", json_object_size(newest) == 0 ? "the bucket has no copy below " PREFIX :
-		 "give restore-from-bucket one of the states that the bucket has below " PREFIX ":");
-	json_object_foreach(newest, id, copy)
-		snprintf(why + strlen(why), CONTROL_WHY_BYTES - strlen(why), " %.40s", id);
+	json_object_foreach(states, id, state)
+		if (record_get(state, "key") && !(chosen && strcmp(id, chosen) == 0))
+			snprintf(others + strlen(others), sizeof others - strlen(others), " %.40s", id);
+	if (chosen && others[0])
+		fprintf(stderr, "taking the state %.40s; for another one, give " LINEAGE_EXACT "ID with one of:%s\n",
+			chosen, others);
+	if (chosen)
+		return json_object_get(states, chosen);
+	if (others[0])
+		snprintf(why, CONTROL_WHY_BYTES,
+			 "give restore-from-bucket one of the states that the bucket has below " PREFIX ":%s", others);
+	else
+		snprintf(why, CONTROL_WHY_BYTES, "the bucket has no copy below " PREFIX);
 	return NULL;
 }
 
@@ -462,10 +538,10 @@ json_t *copies_fetch(struct loop_os *loop, struct tiered_storage *tiered, const 
 {
 	tiered_storage_start(tiered, loop);
 	struct reader r = { .loop = loop, .objects = tiered_storage_open_bucket(tiered), .why = why };
-	json_t *newest = json_object();
-	const json_t *copy = list_states(&r, newest) ? choose_state(newest, request->state_id, why) : NULL;
+	json_t *states = json_object();
+	const json_t *copy = list_states(&r, states) ? choose_state(states, request->state_id, why) : NULL;
 	json_t *backup = copy ? download_copy(&r, copy, request) : NULL;
 
-	json_decref(newest);
+	json_decref(states);
 	return backup;
 }

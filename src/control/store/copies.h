@@ -4,6 +4,7 @@
  *
  * A copy is a backup (backup.h) without operations and the audit trail. Nothing is copied before the first cluster.
  * The state then gets a random `stateId`, so an empty control plane never writes among the copies of another.
+ * A restore gives it another one (lineage.h).
  *
  * In the bucket, which brokers can read, a copy is encrypted (copy_format.h).
  */
@@ -13,13 +14,11 @@
 #include "control/control.h"
 #include "os/loop_os.h"
 
-#define COPIES_ONLY_STATE "auto"
-
 /* Once the state is loaded. key_file may be NULL. Both strings live as long as the process. */
 void copies_start(struct control *control, const char *key_file, const char *root_key);
 
 struct copy_request {
-	const char *state_id;		/* or COPIES_ONLY_STATE */
+	const char *state_id;		/* as lineage_choose() takes it */
 	const char *key_file;		/* may be NULL */
 	const char *root_secret;	/* may be "" */
 };

@@ -11,6 +11,7 @@
 #include "control/store/store.h"
 
 #define AFRESH "To leave the clusters unmanaged instead, set start-afresh to true."
+#define AFRESH_AGAIN "start-afresh was set before this loss. To use it again, first start once without it."
 
 /*
  * Access keys prove nothing: all of them can be revoked, and an interrupted restore has written some. It writes the
@@ -33,6 +34,8 @@ static bool has_been_used(const struct state_store *store)
 bool lost_state_detect(const struct control *control, const char *namespace, const char *installation,
 		       struct lost_state *ret)
 {
+	const char *afresh = ret->is_afresh_used ? AFRESH_AGAIN : AFRESH;
+
 	if (has_been_used(control->store) || !control->launcher->calls->has_clusters(control->launcher, ret->evidence))
 		return false;
 	if (installation)
@@ -40,11 +43,12 @@ bool lost_state_detect(const struct control *control, const char *namespace, con
 			 "Take them over with `kubectl -n %s get secret %s-state -o jsonpath={.data.state} | "
 			 "base64 -d | kubectl -n %s exec -i deployment/%s-control -- moldau-control -c "
 			 "/etc/moldau/control/store.conf --restore -`, or with another backup (kubernetes.md, "
-			 "Restore). " AFRESH,
-			 namespace, installation, namespace, installation);
+			 "Restore). %s",
+			 namespace, installation, namespace, installation, afresh);
 	else
 		snprintf(ret->advice, sizeof ret->advice, "Take them over: run moldau-control with the same settings "
-			 "and `--restore FILE`, or `--restore-from-bucket auto`. " AFRESH);
+							  "and `--restore FILE`, or `--restore-from-bucket auto`. %s",
+			 afresh);
 	return true;
 }
 

@@ -11,6 +11,7 @@
 #define LOST_STATE_MESSAGE "the state is empty, but clusters exist"
 
 struct lost_state {
+	bool is_afresh_used;			/* set by the caller: start-afresh is left from an earlier loss */
 	char evidence[CONTROL_WHY_BYTES];	/* where a cluster was found */
 	char advice[2 * CONTROL_WHY_BYTES];	/* the commands that take the clusters over */
 };

@@ -3,6 +3,7 @@
 import itertools
 import json
 import queue
+import shutil
 import ssl
 import subprocess
 import threading
@@ -71,12 +72,23 @@ class Handler(BaseHTTPRequestHandler):
         self.note()
         self.respond(409, {"reason": "Conflict", "message": "the object has been modified"})
 
-    do_DELETE = do_PATCH = do_PUT
+    do_PATCH = do_PUT
+
+    def do_DELETE(self):
+        if not self.server.allows_deletion:
+            self.do_PUT()
+            return
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.note()
+        kind, name = self.kind.split("/")
+        self.server.objects[kind] = [kept for kept in self.server.objects[kind] if kept["metadata"]["name"] != name]
+        self.respond(200, {})
 
 
 class ApiServer(ThreadingHTTPServer):
     """Creates objects and tells one watcher. None in `events` ends a watch."""
     request_queue_size = 64
+    allows_deletion = False
 
     def __init__(self):
         super().__init__(("127.0.0.1", 6443), Handler)
@@ -195,6 +207,21 @@ def test_a_key_selects_its_storage_class_and_the_charts_secrets_are_created_once
         plane.msk.create_cluster(**encrypted("a", "alias/pay"))
         claim = wait_for("a claim", lambda: api.objects["persistentvolumeclaims"])[0]
         assert claim["spec"]["storageClassName"] == "encrypted" and "no effect" not in plane.clusters("list").stderr
+
+
+@isolated
+def test_a_secret_keeps_start_afresh_from_applying_to_a_second_loss():
+    api = ApiServer()
+    api.objects["persistentvolumeclaims"].append({"metadata": {"name": "left", "labels": {"moldau/cluster-id": "a"}}})
+    with ControlPlane(*OPTIONS, "--start-afresh", "true") as plane:
+        api.wait_for(kind="secrets", name="moldau-start-afresh-used")
+        plane.stop()
+        shutil.rmtree(f"{plane.dir}/store")
+        refused = plane.run(*plane.command)
+        assert refused.returncode == 1 and "was set before this loss" in refused.stderr
+        api.allows_deletion = True
+        assert "set start-afresh to true" in plane.run(*plane.command, "--start-afresh", "false").stderr
+        assert not plane.start().msk.list_clusters()["ClusterInfoList"]
 
 
 def test_wrong_settings_are_named():

@@ -194,11 +194,56 @@ def test_the_state_is_backed_up_to_the_bucket_and_restored_from_there():
         shutil.rmtree(f"{plane.dir}/store")
         assert "--restore-from-bucket auto" in control(plane, *bucket).stderr
         assert plane.run(*plane.command, "--restore-from-bucket", own.name, **root).returncode == 0
-        for number in range(1000, 1030):
-            (own / f"{number:012}-AAAAAAAA").write_text("older")
+        earlier = set(copies())
         assert plane.start().env == env and cluster.wait().pids() == pids
-        wait_for("the oldest copies are deleted", lambda: len(list(own.iterdir())) == 20, 60)
-        assert "clusters 1" in restored_state(own.name, **root)
+        new = wait_for("a copy", lambda: {c.parent for c in set(copies()) - earlier} - {own}, 60).pop()
+        for number in range(1000, 1030):
+            (new / f"{number:012}-AAAAAAAA").write_text("older")
+        plane.client("secretsmanager").create_secret(Name="two", SecretString="hidden")
+        wait_for("the oldest copies are deleted", lambda: len(list(new.iterdir())) == 20, 60)
+        wait_for("the former id leads to it", lambda: "secrets 2" in restored_state(own.name, **root), 60)
+        assert earlier <= set(copies()) and "secrets 1" in restored_state(f"only:{own.name}", **root)
+
+
+@isolated
+def test_a_rehearsal_displaces_no_copy_and_the_key_of_backups_opens_them():
+    def restore_into(directory):
+        shutil.rmtree(directory, ignore_errors=True)
+        return plane.run(f"{BUILD}/moldau-control", "--data-dir", directory, *bucket, *key,
+                         "--restore-from-bucket", "auto").stderr
+    os.mkdir("bucket")
+    Path("tier.conf").write_text(f"rsm.config.storage.root={os.path.abspath('bucket')}\n")
+    bucket, key = ["--tiered-storage", "tier.conf"], ["--backup-key-file", "kept.key"]
+    with ControlPlane(*bucket, "--backup-interval-ms", "60000") as plane:
+        plane.create("demo", **ONE_BROKER)
+        shutil.copy(f"{plane.dir}/backup.key", "kept.key")
+        wait_for("a copy", lambda: "clusters 1" in restore_into("spare"), 60)
+        own, = Path("bucket/control-plane").iterdir()
+        with subprocess.Popen(["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh",
+                               f"{BUILD}/moldau-control", "--data-dir", "spare", *bucket, *key]) as spare:
+            try:
+                wait_for("the spare has a copy", lambda: {c.parent for c in own.parent.glob("*/0*")} - {own}, 60)
+            finally:
+                spare.terminate()
+        wait_for("production has noticed", lambda: list(own.glob("outlived-*")), 60)
+        assert f"taking the state {own.name}" in restore_into("new")
+
+
+@isolated
+def test_start_afresh_applies_to_one_loss():
+    def lose_state():
+        plane.stop()
+        shutil.rmtree(f"{plane.dir}/store")
+    with ControlPlane() as plane:
+        plane.create("demo", **ONE_BROKER)
+        lose_state()
+        plane.command += ["--start-afresh", "true"]
+        plane.start()
+        lose_state()
+        refused = control(plane, "--start-afresh", "true")
+        assert refused.returncode == 1 and "was set before this loss" in refused.stderr
+        assert "set start-afresh to true" in control(plane).stderr
+        assert not plane.start().msk.list_clusters()["ClusterInfoList"]
 
 
 def revoke_root_key(plane):
