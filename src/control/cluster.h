@@ -55,10 +55,12 @@ struct node_process {			/* as the launcher reports it */
 	bool running;
 	int pid;			/* 0: none, or not meaningful for this launcher */
 	bool failed;			/* it exited with an error or crashed, and was not killed from outside */
+	bool is_out_of_memory;		/* it was killed for that, which says nothing about its volume */
 	bool is_stop_withdrawn;		/* reported once: stop() is forgotten, because it is not safe now */
 	bool is_evicted;		/* the platform is about to end it, for a drain or because it was asked to */
 	bool awaits_eviction;		/* stop() has asked the platform to end it, if the cluster can spare it */
 	bool is_unready;		/* the platform does not count it as available */
+	bool has_unready_sidecar;
 	bool has_old_settings;		/* start() has adopted one that the platform had restarted as it was */
 	bool is_outdated;		/* the operator has changed the template from which it was made */
 	bool is_template_accepted;	/* the platform has checked the new one */
@@ -66,6 +68,7 @@ struct node_process {			/* as the launcher reports it */
 	bool is_unplaced;		/* it has a volume, and the platform finds no machine for it */
 	bool is_stranded;		/* it would find one, if the volume were not bound to another */
 	const char *stop_obstacle;	/* NULL, or why no stop can be planned now: a sentence after its name */
+	char restart[128];		/* "", or how a container of its present pod has ended */
 	char exit[320];			/* "exited on signal 9"; after a failure, with the node's own reason */
 };
 

@@ -53,7 +53,7 @@ struct control {
 	const char *region, *account_id;	/* for new ARNs */
 	int64_t certificate_lifetime_s;
 	int brokers_max;		/* of all clusters together */
-	uint64_t trial_timeout_ms;	/* see operations/trial.h */
+	uint64_t trial_timeout_ms, trial_serving_ms;	/* see operations/trial.h */
 	uint64_t lost_machine_ms;	/* see operations/lost_machine.h; 0: no volume is given up for that */
 	char copy_failure[CONTROL_WHY_BYTES];	/* kept by store/copies.c; empty: there is none */
 	uint64_t balancing_lasting_ms;	/* for which a skew must last; 0: the default */

@@ -677,6 +677,7 @@ static int run_daemon(struct daemon *d, char *why)
 				     .certificate_lifetime_s = strtol(d->options.certificate_lifetime_s, NULL, 10) };
 	control->brokers_max = (int)strtol(d->options.max_brokers, NULL, 10);
 	control->trial_timeout_ms = 1000 * strtoull(d->options.change_timeout_s, NULL, 10);
+	control->trial_serving_ms = 1000 * strtoull(d->options.change_trial_s, NULL, 10);
 	control->lost_machine_ms = 1000 * strtoull(d->options.replace_machine_after_s, NULL, 10);
 	control->balancing_lasting_ms = 1000 * strtoull(d->options.rebalance_after_s, NULL, 10);
 	control->balancing_day_ms = 1000 * strtoull(d->options.rebalance_day_s, NULL, 10);

@@ -49,6 +49,7 @@ static const struct setting {
 	{ "rebalance-after-s", AT(rebalance_after_s), "60", "how long a skew lasts before leaderships move" },
 	{ "rebalance-day-s", AT(rebalance_day_s), "86400", "the length of the days by which replicas move" },
 	{ "change-timeout-s", AT(change_timeout_s), "600", "for a node to serve with a change, or that is undone" },
+	{ "change-trial-s", AT(change_trial_s), "180", "for which the first node serves with a new template or image" },
 	{ "replace-machine-after-s", AT(replace_machine_after_s), "900", "a lost one, on Kubernetes; 0: never" },
 	{ "stop-clusters-on-exit", AT(stop_clusters_on_exit), "false", "true: clusters stop when this daemon does" },
 	{ "pid-file", AT(pid_file), NULL, "receives the process id once the API is served" },
@@ -397,6 +398,8 @@ static const char *find_limit_problem(const struct options *options)
 		return "max-brokers must be a number from 1 to 9999";
 	if (!is_number(options->change_timeout_s, 10, 3000))
 		return "change-timeout-s must be a number from 10 to 3000";
+	if (!is_number(options->change_trial_s, 0, 1800))
+		return "change-trial-s must be a number from 0 to 1800";
 	if (!is_number(options->replace_machine_after_s, 0, 9999999))
 		return "replace-machine-after-s must be a number from 0 to 9999999";
 	return NULL;

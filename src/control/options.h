@@ -14,7 +14,7 @@ struct options {			/* a string is NULL if it is not set and has no default */
 	const char *advertised_host, *port_range, *advertised_ports, *access_key_file;
 	const char *aws_only_options;	/* "refuse" or "store" */
 	const char *ca_file, *certificate_lifetime_s, *rebalance_after_s, *rebalance_day_s;
-	const char *max_brokers, *change_timeout_s, *replace_machine_after_s;
+	const char *max_brokers, *change_timeout_s, *change_trial_s, *replace_machine_after_s;
 	const char *pid_file, *log_output, *node_log_max_mib;
 	const char *backup, *restore, *restore_from_bucket;
 	const char *start_afresh;	/* "true" or "false" */

@@ -9,7 +9,7 @@ from machines import ZONE
 TOP = Path(__file__).parents[2]
 CHART = TOP / "packaging/helm/moldau"
 MOLDAU = "bundle/rootfs/usr/bin/moldau"
-VALUES = ["--set", "image=moldau:test,commonLabels.team=streaming",
+VALUES = ["--set", "image=moldau:test,commonLabels.team=streaming,control.settings.change-trial-s=15",
           "--set-json", f'control.nodeSelector={{"{ZONE}": "system"}}']
 
 

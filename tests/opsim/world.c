@@ -162,6 +162,7 @@ static void start_control(void)
 				     .region = "us-east-1", .account_id = "000000000000",
 				     .balancing_lasting_ms = 3 * SECOND, .brokers_max = BROKERS_MAX,
 				     .trial_timeout_ms = w.trial_timeout_ms, .lost_machine_ms = w.lost_machine_ms };
+	control->trial_serving_ms = TRIAL_SERVING_MS;
 	control->balancing_day_ms = w.has_pattern ? PATTERN_DAY_MS : SHORT_DAY_MS;
 	if (w.published_ports)
 		control->publication = (struct publication){ PUBLISHED_HOST, FIRST_PUBLISHED_PORT,

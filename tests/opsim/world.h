@@ -27,6 +27,7 @@
 #define SECOND UINT64_C(1000)
 #define MINUTE (60 * SECOND)
 #define HOUR (60 * MINUTE)
+#define TRIAL_SERVING_MS (20 * SECOND)
 #define SHORT_DAY_MS (12 * SECOND)	/* the balancer's, so that it copies replicas during the faults */
 #define PATTERN_DAY_MS (6 * MINUTE)	/* the same in the seeds of patterns.c */
 

@@ -65,6 +65,7 @@ void kubernetes_observe_pod(struct launcher *l, struct node *node, const json_t 
 	struct kubernetes_node *state = node->launcher_data;
 	struct node_process *process = &state->process;
 
+	pod_inspect_containers(pod, process);
 	process->is_evicted = process->running && kube_is_terminating(pod);
 	process->awaits_eviction = state->stop != STOP_NONE && state->is_stop_planned;
 	process->is_unready = process->running && !pod_has_condition(pod, "Ready");

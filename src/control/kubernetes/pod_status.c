@@ -61,6 +61,7 @@ void pod_describe_exit(const json_t *pod, struct node_process *ret)
 		snprintf(ret->exit, sizeof ret->exit, "lost its pod, which was deleted");
 	} else if (strcmp(record_text(end, "reason"), "OOMKilled") == 0) {
 		snprintf(ret->exit, sizeof ret->exit, "was killed for exceeding its memory limit");
+		ret->is_out_of_memory = true;
 	} else if (status != 0 && strcmp(record_text(end, "reason"), "Error") != 0) {
 		/* The runtime could not start the container or has lost it, as in a reboot. */
 		snprintf(ret->exit, sizeof ret->exit, "ended with %.40s", record_text(end, "reason"));
@@ -73,6 +74,40 @@ void pod_describe_exit(const json_t *pod, struct node_process *ret)
 	}
 	if (ret->failed)
 		exit_reason_append(ret, record_text(end, "message"));
+}
+
+static void inspect_container(const json_t *status, struct node_process *ret)
+{
+	const json_t *end = record_get(status, "state.terminated");
+	const char *name = record_text(status, "name");
+
+	if (!end)
+		end = record_get(status, "lastState.terminated");
+	if (end)
+		snprintf(ret->restart, sizeof ret->restart, "its container %.40s ended with %.30s, status %d", name,
+			 record_text(end, "reason"), (int)record_int(end, "exitCode"));
+	if (strcmp(name, CONTAINER_NAME) != 0 && !json_is_true(record_get(status, "ready")))
+		ret->has_unready_sidecar = true;
+}
+
+void pod_inspect_containers(const json_t *pod, struct node_process *ret)
+{
+	const json_t *status;
+	size_t i;
+
+	ret->restart[0] = 0;
+	ret->has_unready_sidecar = false;
+	if (record_get(pod, "metadata.deletionTimestamp"))	/* its containers were told to end */
+		return;
+	json_array_foreach(record_get(pod, "status.containerStatuses"), i, status)
+		inspect_container(status, ret);
+	json_array_foreach(record_get(pod, "status.initContainerStatuses"), i, status) {
+		const json_t *spec = find_entry(record_get(pod, "spec.initContainers"), "name",
+						record_text(status, "name"));
+
+		if (strcmp(record_text(spec, "restartPolicy"), "Always") == 0)	/* the others are meant to end */
+			inspect_container(status, ret);
+	}
 }
 
 void pod_describe_wait(const json_t *pod, char *ret)

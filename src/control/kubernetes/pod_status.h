@@ -16,6 +16,8 @@ bool pod_is_in_run(const json_t *pod, const char *run);
 void pod_describe_exit(const json_t *pod, struct node_process *ret);
 /* The exit status of that run; 0 if there is none. */
 int pod_last_exit_status(const json_t *pod);
+/* Sets has_unready_sidecar and restart. */
+void pod_inspect_containers(const json_t *pod, struct node_process *ret);
 /* Why the container does not run; ret has CONTROL_WHY_BYTES. */
 void pod_describe_wait(const json_t *pod, char *ret);
 /* Whether the scheduler has found no machine for it. */

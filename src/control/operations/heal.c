@@ -425,6 +425,14 @@ const struct operation_type operation_heal_quorum_node = {
 	},
 };
 
+/* Whether an update that has changed the node may be to blame, although the process did not fail by itself. */
+static bool counts_as_crash(const struct node *node)
+{
+	if (node->process.is_out_of_memory)
+		return true;
+	return node->frozen && (!node->has_served || trial_has_changed_pod(update_find_running(node->cluster), node));
+}
+
 static void begin_healing(struct node *node, const struct fault *fault)
 {
 	const struct operation_type *type = node->kind == NODE_BROKER ? &operation_heal_broker :
@@ -436,7 +444,7 @@ static void begin_healing(struct node *node, const struct fault *fault)
 		node->failures = 0;
 	node->failures++;
 	node->failed_starts = node->has_served ? 0 : node->failed_starts + has_failed;
-	if (!node_get_stale(node) && (has_failed || (node->frozen && !node->has_served)))
+	if (!node_get_stale(node) && (has_failed || counts_as_crash(node)))
 		node->crashes++;
 	struct operation *op = operation_begin(node->cluster, type, node);
 

@@ -37,6 +37,9 @@ struct operation {
 	uint64_t blocked_ms;		/* since when it has waited for the store, or 0 */
 	uint64_t trial_ms;		/* kept by trial.c: since when the tried node has not served, or 0 */
 	bool is_trial_untouched;	/* that node has certainly not been started with the change */
+	bool has_chosen_trial;		/* in this process */
+	uint64_t trial_ready_ms;	/* since when that node has been ready without a break, or 0 */
+	bool is_proven[NODE_BROKER + 1];	/* by kind; not stored, since the next process may have another image */
 	void *state;			/* of the current step, in this process; may be NULL */
 	void (*release_state)(void *state);
 	uint64_t revision;		/* of the store, which must be durable before the current step is called */

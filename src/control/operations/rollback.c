@@ -80,6 +80,19 @@ static bool may_have_new_settings(const struct operation *op, const struct node 
 	       (!node_get_stale(node) || !node->process.running || node->stop_requested || op->is_resumed);
 }
 
+/* An image that has failed on one node may fail later on those that got it earlier. False: the node keeps its own. */
+static bool take_image_back(const struct operation *op, struct node *node)
+{
+	json_t *before = json_object_get(operation_get_images_before(op), node->name);
+
+	if (strcmp(operation_get_rollback_code(op), "NODE_FAILED") != 0 || json_string_length(before) == 0 ||
+	    !trial_has_changed_pod(op, node))
+		return false;
+	node_put_served_image(node, json_copy(before));
+	node_mark_untried_image(node, true);
+	return true;
+}
+
 static void revert_spec(struct operation *op)
 {
 	bool is_undone = update_changes_settings(op) || operation_get_revision_after(op);
@@ -89,6 +102,7 @@ static void revert_spec(struct operation *op)
 	for (struct node *node = op->cluster->nodes; node; node = node->next) {
 		bool stale = node == unproven || may_have_new_settings(op, node) || update_found_stale(op, node);
 
+		stale |= take_image_back(op, node);
 		if (update_lists_node(op, node))
 			forget_failures(node);
 		node_mark_stale(node, stale);
@@ -119,7 +133,7 @@ enum step_result update_prepare(struct operation *op)
 		if (node->crashes >= CRASHES_MAX && update_lists_node(op, node))
 			return update_fail_for_node(op, node, node->process.running ? "it keeps failing" :
 										      node->process.exit);
-	return STEP_DONE;
+	return trial_observe(op);
 }
 
 enum step_result update_undo(struct operation *op)

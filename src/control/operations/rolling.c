@@ -155,7 +155,11 @@ static enum step_result restart_next_node(struct operation *op)
 		return STEP_DONE;
 	}
 	struct unready_node obstacle = find_obstacle(op->cluster, next);
+	struct node *unproven = trial_find_unproven(op);
 
+	if (!obstacle.node && unproven && unproven != next)
+		obstacle = (struct unready_node){ .node = unproven,
+						  .what = "has to serve for a while (change-trial-s)" };
 	/* A rollback is complete when no node has the wrong settings, whatever else is wrong with them. */
 	if (!next && (!obstacle.node || operation_is_rolling_back(op))) {
 		report(op, "", NULL);
@@ -163,7 +167,7 @@ static enum step_result restart_next_node(struct operation *op)
 	}
 	if (obstacle.node) {
 		report(op, obstacle.what, obstacle.node);
-		op->is_held_up = is_due_to_launcher(obstacle);
+		op->is_held_up = obstacle.node == unproven || is_due_to_launcher(obstacle);
 		if (obstacle.lagging > 0)
 			step_note_progress(op, -obstacle.lagging);
 		return STEP_WAIT;

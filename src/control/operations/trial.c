@@ -27,24 +27,56 @@ static struct node *find_tried_node(const struct operation *op)
 	return node;
 }
 
-static bool has_proven_change(const struct node *node)
+bool trial_has_changed_pod(const struct operation *op, const struct node *node)
+{
+	if (!tries_change(op) || node_get_stale(node) || !update_lists_node(op, node))
+		return false;
+	if (op->type == &operation_update_pod_template)
+		return true;
+	const char *before = json_string_value(json_object_get(operation_get_images_before(op), node->name));
+
+	if (!before)
+		return false;
+	return !before[0] || node->process.has_other_image || strcmp(before, node_get_served_image(node)) != 0;
+}
+
+static bool has_stayed_ready(const struct operation *op)
+{
+	return op->trial_ready_ms > 0 &&
+	       control_now_ms() - op->trial_ready_ms >= op->cluster->control->trial_serving_ms;
+}
+
+static bool has_proven_change(const struct operation *op, const struct node *node)
 {
 	if (node_get_stale(node) || node->stop_requested || control_now_ms() < node->trusted_from_ms)
 		return false;
 	/* The change may be what lets the other quorum nodes start, and no node serves without a second one. */
-	return node->serving || (node->leaderless && !monitor_has_majority(node->cluster, node));
+	if (node->leaderless && !monitor_has_majority(node->cluster, node))
+		return true;
+	if (!node->serving)
+		return false;
+	/* A limit that kills a node some time after its start would otherwise reach all of them (TRIAL-4). */
+	return !trial_has_changed_pod(op, node) || op->is_proven[node->kind] || has_stayed_ready(op);
 }
 
 struct node *trial_find_unproven(const struct operation *op)
 {
 	struct node *node = tries_change(op) && !op->is_trial_untouched ? find_tried_node(op) : NULL;
 
-	return node && !has_proven_change(node) ? node : NULL;
+	return node && !has_proven_change(op, node) ? node : NULL;
 }
 
 bool trial_is_unproven(const struct node *node)
 {
 	return trial_find_unproven(update_find_running(node->cluster)) == node;
+}
+
+static void note_image_before(struct operation *op, struct node *node)
+{
+	node_mark_untried_image(node, true);
+	if (!operation_get_images_before(op))
+		operation_put_images_before(op, json_object());
+	json_object_set_new(operation_get_images_before(op), node->name, json_string(node_get_served_image(node)));
 }
 
 bool trial_admit(struct operation *op, struct node *node)
@@ -54,13 +86,36 @@ bool trial_admit(struct operation *op, struct node *node)
 	if (trial_find_unproven(op))	/* TRIAL-2 */
 		return false;
 	if (op->type == &operation_upgrade_software && revision_is_used(op->cluster))
-		node_mark_untried_image(node, true);
+		note_image_before(op, node);
 	operation_put_trial(op, json_string(node->name));
 	operation_save(op);
 	op->revision = store_revision(op->cluster->control->store);
 	op->is_trial_untouched = true;
-	op->trial_ms = 0;
+	op->has_chosen_trial = true;
+	op->trial_ms = op->trial_ready_ms = 0;
 	return false;
+}
+
+enum step_result trial_observe(struct operation *op)
+{
+	const struct node *tried = find_tried_node(op);
+
+	for (const struct node *node = op->cluster->nodes; node; node = node->next) {
+		const struct node_process *process = &node->process;
+
+		if (process->restart[0] && trial_has_changed_pod(op, node))	/* TRIAL-5 */
+			return update_fail_for_node(op, node, process->failed ? process->exit : process->restart);
+	}
+	if (!tried || !trial_has_changed_pod(op, tried) || !tried->serving || tried->process.is_unready) {
+		op->trial_ready_ms = 0;
+		return STEP_DONE;
+	}
+	/* While the platform cannot be asked, a restart would go unseen. */
+	if (op->trial_ready_ms == 0 || tried->process.stop_obstacle)
+		op->trial_ready_ms = control_now_ms();
+	if (op->has_chosen_trial && has_stayed_ready(op))
+		op->is_proven[tried->kind] = true;
+	return STEP_DONE;
 }
 
 enum step_result trial_check_deadline(struct operation *op)
@@ -69,7 +124,7 @@ enum step_result trial_check_deadline(struct operation *op)
 	uint64_t timeout_ms = op->cluster->control->trial_timeout_ms;
 	char what[CONTROL_WHY_BYTES + 64];
 
-	if (!node || node->serving) {
+	if (!node || (node->serving && !node->process.has_unready_sidecar)) {
 		op->trial_ms = 0;
 		return STEP_WAIT;
 	}
@@ -77,6 +132,8 @@ enum step_result trial_check_deadline(struct operation *op)
 		op->trial_ms = control_now_ms();
 	if (control_now_ms() - op->trial_ms <= timeout_ms)
 		return STEP_WAIT;
+	if (node->serving)
+		return update_fail_for_node(op, node, "a sidecar of its pod does not become ready");
 	snprintf(what, sizeof what, "it has not served for %llu s%s%s", (unsigned long long)(timeout_ms / 1000),
 		 node->obstacle[0] ? ": " : "", node->obstacle);
 	return update_fail_for_node(op, node, what);

@@ -395,6 +395,24 @@ Test(kubernetes, runs_are_known_even_if_they_were_never_seen_running)
 	cr_assert(!process.failed && strcmp(process.exit, "exited on signal 9") == 0);
 }
 
+Test(kubernetes, a_sidecar_that_ends_or_is_not_ready_is_seen_and_an_init_container_is_not)
+{
+	json_t *pod = parse("{'metadata': {}, 'spec': {'initContainers': [{'name': 'proxy'}]}, 'status': {"
+			    "'containerStatuses': [{'name': 'moldau'}], 'initContainerStatuses': [{'name': 'proxy',"
+			    "'lastState': {'terminated': {'reason': 'OOMKilled', 'exitCode': 137}}}]}}");
+	struct node_process process;
+
+	pod_inspect_containers(pod, &process);
+	cr_assert(!process.restart[0] && !process.has_unready_sidecar);
+	templates_merge(pod, parse("{'spec': {'initContainers': [{'name': 'proxy', 'restartPolicy': 'Always'}]}}"));
+	pod_inspect_containers(pod, &process);
+	cr_assert(process.has_unready_sidecar);
+	cr_assert_str_eq(process.restart, "its container proxy ended with OOMKilled, status 137");
+	templates_merge(pod, parse("{'metadata': {'deletionTimestamp': 'now'}}"));
+	pod_inspect_containers(pod, &process);
+	cr_assert_str_empty(process.restart);
+}
+
 /* Failed starts make healing give up a volume, so they must be the daemon's own. */
 Test(kubernetes, a_container_that_the_runtime_could_not_start_is_no_failure_of_the_node)
 {
