@@ -96,6 +96,7 @@ struct node {
 	bool is_exit_counted;		/* see monitor_take_failed_exit() */
 	bool frozen;			/* it sends no heartbeats, does not respond, or does not stop */
 	bool unreachable;		/* a broker takes no connections; a quorum node cannot reach the leader */
+	bool is_out_of_sync;		/* a broker is missing from an ISR, and is not just being added to it */
 	bool volume_lost;		/* the volume it runs on was removed or exchanged */
 	bool volume_terminating;	/* VOLUME_TERMINATING */
 	int level;			/* the highest feature level that a quorum node reads; 0: not known */

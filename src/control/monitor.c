@@ -42,6 +42,7 @@ struct monitor {
 	struct meta_cache *cache;
 	struct freeze_detector *detector;
 	struct quorum_watch quorum[CLUSTER_QUORUM_NODES];	/* by id - 1 */
+	bool has_new_metadata;
 	uint64_t updated_ms, probed_ms;
 };
 
@@ -75,6 +76,7 @@ static void on_metadata_change(void *user)
 {
 	struct cluster *cluster = user;
 
+	cluster->monitor->has_new_metadata = true;
 	update_grace(cluster);
 	freeze_detector_update(cluster->monitor->detector);
 }
@@ -266,6 +268,39 @@ static void forget_stop(struct node *node)
 		freeze_detector_broker_adopted(node->cluster->monitor->detector, node->id);
 }
 
+/* A bit for each broker. */
+static uint64_t find_lagging_replicas(const struct meta_part *part)
+{
+	uint64_t brokers = 0;
+
+	if (part->leader < 0 || part->isr.n == part->replicas.n)
+		return 0;
+	for (int32_t i = 0; i < part->replicas.n; i++) {
+		int32_t id = part->replicas.v[i];
+
+		if (id >= 0 && id <= CLUSTER_BROKERS_MAX && !(part->adding >> i & 1) && !meta_ids_has(&part->isr, id))
+			brokers |= UINT64_C(1) << id;
+	}
+	return brokers;
+}
+
+static void find_brokers_out_of_sync(struct cluster *cluster)
+{
+	const struct meta *meta = meta_cache_get(cluster->monitor->cache);
+	uint64_t brokers = 0;
+
+	for (uint32_t t = 0; meta && t < meta->topics_n; t++)
+		for (int32_t p = 0; p < meta->topics[t]->parts_n; p++)
+			brokers |= find_lagging_replicas(&meta->topics[t]->parts[p]);
+	for (struct node *node = cluster->nodes; node; node = node->next) {
+		bool is_out_of_sync = node->kind == NODE_BROKER && (brokers >> node->id & 1);
+
+		if (is_out_of_sync != node->is_out_of_sync)	/* its disruption budget must follow in this pass */
+			cluster->maintained_ms = 0;
+		node->is_out_of_sync = is_out_of_sync;
+	}
+}
+
 void monitor_update(struct cluster *cluster)
 {
 	struct launcher *launcher = cluster->control->launcher;
@@ -281,6 +316,9 @@ void monitor_update(struct cluster *cluster)
 	monitor->updated_ms = now;
 	if (probe_due)
 		monitor->probed_ms = now;
+	if (monitor->has_new_metadata)
+		find_brokers_out_of_sync(cluster);
+	monitor->has_new_metadata = false;
 	credentials_update(cluster, meta_cache_client(monitor->cache));
 	for (struct node *node = cluster->nodes; node; node = node->next) {
 		node->obstacle[0] = 0;

@@ -40,12 +40,14 @@ void policies_open(uint64_t seed)
 /* The rule of /ready, written apart from broker/agent/readiness.c. */
 static bool is_in_sync(const struct machine *m)
 {
+	bool is_cut_off = m->is_broker && meta_broker(w.truth, m->id) && meta_broker(w.truth, m->id)->cut_off;
+
 	for (int index = 0; index < PARTITIONS_MAX && m->is_broker; index++) {
 		const struct meta_part *part = metadata_partition(index);
 
 		for (int32_t i = 0; part && part->leader >= 0 && i < part->replicas.n; i++)
 			if (part->replicas.v[i] == m->id && !(part->adding >> i & 1) &&
-			    !meta_ids_has(&part->isr, m->id))
+			    (!meta_ids_has(&part->isr, m->id) || (is_cut_off && part->replicas.n > 1)))
 				return false;
 	}
 	return machine_works(m) && quorum_works();
@@ -104,15 +106,6 @@ static bool is_budget_blind(void)
 	return has_false_pod && w.now_ms - policies.budget_ms > 2 * SECOND;
 }
 
-/* A broker with broken links leaves the in-sync replicas when another has joined, long after the fault began. */
-static bool is_probe_outdated(void)
-{
-	for (const struct machine *m = w.machines; m < w.machines + MACHINES; m++)
-		if (m->pod.ready && machine_has_broken_links(m) && !is_in_sync(m))
-			return true;
-	return false;
-}
-
 /* A deleted claim ends with its pod, whoever evicts that. The manual says so, and it is no part of this model. */
 static void step_drain(struct machine *m)
 {
@@ -126,7 +119,7 @@ static void step_drain(struct machine *m)
 		return;
 	note("a drain evicts the pod of %s", m->name);
 	count(C_DRAIN);
-	if (!is_budget_blind() && !is_probe_outdated())
+	if (!is_budget_blind())
 		check_planned_stop(m);
 	pod_delete(m, MINUTE);
 	policies.drained = NULL;

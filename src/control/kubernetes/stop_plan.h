@@ -78,14 +78,19 @@ enum budget_plan { BUDGET_OPEN, BUDGET_KEEP, BUDGET_CLOSE };
 
 /*
  * The pods of a lost machine stay ready until Kubernetes notices the loss, after 50 s. A budget that counted such a pod
- * would let a drain take a second node meanwhile.
+ * would let a drain take a second node meanwhile. So would the pod of a broker that has fallen out of sync, until
+ * its next probe.
  */
 static inline enum budget_plan plan_budget(const struct cluster *cluster, enum node_kind kind)
 {
 	enum budget_plan plan = BUDGET_OPEN;
 
 	for (const struct node *node = cluster->nodes; node; node = node->next) {
-		if (node->kind != kind || !plan_is_counted_in_vain(node))
+		if (node->kind != kind)
+			continue;
+		if (node->is_out_of_sync && node->serving && !node->process.is_unready)
+			return BUDGET_CLOSE;
+		if (!plan_is_counted_in_vain(node))
 			continue;
 		if (plan_knows_node(node))
 			return BUDGET_CLOSE;

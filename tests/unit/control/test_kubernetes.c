@@ -350,6 +350,18 @@ Test(kubernetes, a_planned_stop_that_is_refused_or_late_is_withdrawn)
 	cr_assert_eq(plan_stop(&facts), STOP_PLAN_PROTECT_FIRST);
 }
 
+Test(kubernetes, the_budget_is_closed_while_it_counts_a_broker_that_is_out_of_sync)
+{
+	struct node *broker = make_broker("demo", "a");
+
+	broker->process.running = broker->serving = true;
+	cr_assert_eq(plan_budget(broker->cluster, NODE_BROKER), BUDGET_OPEN);
+	broker->is_out_of_sync = true;
+	cr_assert_eq(plan_budget(broker->cluster, NODE_BROKER), BUDGET_CLOSE);
+	broker->process.is_unready = true;
+	cr_assert_eq(plan_budget(broker->cluster, NODE_BROKER), BUDGET_OPEN);
+}
+
 Test(kubernetes, quantities_have_binary_and_decimal_units)
 {
 	cr_assert_eq(manifest_parse_quantity("1Ti"), manifest_parse_quantity("1024Gi"));
