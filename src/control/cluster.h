@@ -149,6 +149,7 @@ struct cluster {
 	uint64_t maintained_ms;		/* kept by the reconciler */
 	uint64_t updated_ms;		/* when an update last ended, in this process */
 	uint64_t observed_ms;		/* when operations/status.c last had its metadata */
+	uint64_t placement_ms;		/* and when it last looked which nodes share a machine */
 	char refusal[PROBLEM_DETAIL_BYTES];	/* kept by refusal.c; empty: there is none */
 	uint64_t notice_due_ms;		/* kept by notices.c */
 	uint64_t channel_notice_ms;	/* kept by channels/problems.c */

@@ -246,10 +246,9 @@ static void maintain_node(struct launcher *l, struct node *node, node_predicate 
 	warn_if_refused(k, kubernetes_unprotect_mounted_volume(l, node, why), why);
 	kubernetes_note_served_image(l, node);
 	kubernetes_measure_volume(node);
-	if (!node->serving)
-		return;
-	kubernetes_adopt_zone(l, node);
 	note_machine(node, pod);
+	if (node->serving)
+		kubernetes_adopt_zone(l, node);
 }
 
 static void maintain_cluster(struct launcher *l, struct cluster *cluster, node_predicate *is_in_sync)

@@ -15,7 +15,7 @@ struct kubernetes_launcher {
 	struct kubernetes_options options;
 	struct kube_objects objects;
 	char identity[160], values_digest[MANIFEST_DIGEST_BYTES];
-	struct store_watch *store;	/* kept by store_volumes.c; may be NULL */
+	struct store_watch *store;	/* kept by store_pods.c; may be NULL */
 	struct loop *loop;
 	struct loop_timer publish_timer, afresh_timer;
 	bool is_afresh_used;
@@ -80,8 +80,8 @@ void kubernetes_note_served_image(struct launcher *l, struct node *node);
 /* A new manifest for node->start. set: the existing one, or NULL. */
 json_t *kubernetes_build_stateful_set(struct launcher *l, const json_t *set, struct node *node);
 
-/* store_volumes.c */
-void kubernetes_maintain_store(struct launcher *l, const struct control *control);
+/* store_pods.c */
+void kubernetes_maintain_store(struct launcher *l, struct control *control);
 
 /* eviction.c */
 int kubernetes_ensure_budget(struct launcher *l, const struct cluster *cluster, enum node_kind kind, char *why);

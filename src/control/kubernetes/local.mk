@@ -12,4 +12,4 @@ endif
 src_control_libcontrol_a_CPPFLAGS += $(YAML_CFLAGS)
 src_os_libos_a_SOURCES += src/os/net/forward_os.c src/os/net/forward_os.h
 CONTROL_LIBS += $(YAML_LIBS)
-src_control_libcontrol_a_SOURCES += %D%/zones.c %D%/revisions.c %D%/store_volumes.c
+src_control_libcontrol_a_SOURCES += %D%/zones.c %D%/revisions.c %D%/store_pods.c

@@ -99,8 +99,8 @@ struct launcher_calls {
 	json_t *(*find_revision)(struct launcher *l, const struct cluster *cluster);
 	/* For a launcher whose nodes can be stranded: deletes the volume of this number, which was set aside. */
 	int (*delete_volume)(struct launcher *l, const struct node *node, int64_t volume, char *why);
-	/* Called in each pass: looks after the nodes of the control plane's own store. */
-	void (*maintain_store)(struct launcher *l, const struct control *control);
+	/* Called in each pass: looks after the nodes of the control plane's own store, and sets store_failure. */
+	void (*maintain_store)(struct launcher *l, struct control *control);
 	/* Keeps this text, a backup of the state, where it outlives the store. E_LIMIT: it is too large. */
 	int (*save_state)(struct launcher *l, const char *text, char *why);
 	/* Called once a second for a cluster that is being created or is active. */

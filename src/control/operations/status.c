@@ -11,11 +11,13 @@
 #include "control/operations/plan.h"
 #include "control/operations/revision.h"
 #include "control/operations/update.h"
+#include "control/placement.h"
 #include "control/store/record.h"
 #include "os/log_os.h"
 
 #define QUORUM_SILENCE_MS 15000		/* longer than an election or a new connection takes */
 #define NODE_WAIT_MS 10000		/* longer than a pod usually takes to start */
+#define PLACEMENT_INTERVAL_MS 2000
 #define UNDONE_CHANGE_MS 3600000
 
 /* Each returns the code and writes the message (CONTROL_WHY_BYTES), or returns NULL. */
@@ -150,12 +152,25 @@ static void report_undone_change(struct cluster *cluster, const struct meta *met
 	notices_set(cluster, meta, META_LAUNCHER, META_LAUNCHER_CHANGE_UNDONE, detail[0] ? detail : NULL);
 }
 
+static void report_fatal_machine(struct cluster *cluster, const struct meta *meta)
+{
+	char detail[CONTROL_WHY_BYTES];
+
+	if (control_now_ms() - cluster->placement_ms < PLACEMENT_INTERVAL_MS)
+		return;
+	cluster->placement_ms = control_now_ms();
+	notices_set(cluster, meta, META_LAUNCHER, META_LAUNCHER_ONE_MACHINE,
+		    placement_describe_fatal_machine(cluster, meta, detail) ? detail : NULL);
+}
+
 static void report_to_health(struct cluster *cluster, const struct meta *meta)
 {
-	const char *copy_failure = cluster->control->copy_failure;
+	const char *copy_failure = cluster->control->copy_failure, *store_failure = cluster->control->store_failure;
 
 	notices_set(cluster, meta, META_LAUNCHER, META_LAUNCHER_QUORUM_ZONE, find_fatal_zone(cluster));
 	notices_set(cluster, meta, META_LAUNCHER, META_LAUNCHER_STATE_COPY, copy_failure[0] ? copy_failure : NULL);
+	notices_set(cluster, meta, META_LAUNCHER, META_LAUNCHER_STORE_NODE, store_failure[0] ? store_failure : NULL);
+	report_fatal_machine(cluster, meta);
 	report_undone_change(cluster, meta);
 	report_waiting_node(cluster, meta);
 }
