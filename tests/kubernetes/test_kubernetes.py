@@ -40,7 +40,7 @@ def in_container(pod):
     return f"nsenter -t {container} -m -n -p -r -w -S {pod.security['runAsUser']} -G {pod.security['fsGroup']}"
 
 
-def run_manual(site, heading, ending=""):
+def run_manual(site, heading, ending="", claim=""):
     """Runs the commands of a section of the manual, but for the installation. They must print what it shows.
     Returns what they print."""
     section = re.split(r"\n#+ ", (TOP / "docs/kubernetes.md").read_text().split(f"# {heading}\n")[1])[0]
@@ -49,6 +49,7 @@ def run_manual(site, heading, ending=""):
         "kubectl -n moldau port-forward service/moldau 9080 &", "")
     script = re.sub("kubectl -n moldau exec (-i )?deployment/moldau-control --", in_container(find_leader(site)),
                     script)
+    script = script.replace("packaging/", f"{TOP}/packaging/").replace("demo-1a2b3c4d-broker-1-data-1", claim)
     result = subprocess.run(["sh", "-ec", script + ending], capture_output=True, text=True, timeout=600, check=False)
     assert result.returncode == 0, result.stdout + result.stderr
     shown = "".join(re.findall(r"```text\n(.*?)```", section, re.DOTALL))
@@ -257,7 +258,7 @@ def test_a_last_copy_outlives_a_claim_that_is_deleted_during_a_restart(site, clu
         site.wait("the pod is being stopped", lambda: "deletionTimestamp" in cluster.pod("broker-1")["metadata"])
         site.delete(f"persistentvolumeclaims/{claim}")
     cluster.wait_for_operation("HEAL_BROKER", "is kept until its partitions are safe elsewhere")
-    run_manual(site, "A deleted claim")
+    run_manual(site, "A deleted claim", claim=claim)
     cluster.finish(reboot)
     cluster.wait_until_well()
     assert moldau("consume", "single", "--from-beginning", "--count", "1") == "the only copy\n"

@@ -270,7 +270,7 @@ static bool rescue_retained_volume(struct machine *m)
 	struct volume *volume = machine_volume(m);
 
 	if (!volume->terminating || !volume->has_finalizer || m->pod.run > 0 ||
-	    !(strstr(message, m->name) && strstr(message, "finalizers")))
+	    !(strstr(message, m->name) && strstr(message, "release-claim")))
 		return false;
 	note("operator: binds the volume of %s to its next claim", m->name);
 	count(C_CLAIM_RESCUED);

@@ -47,8 +47,8 @@ static const char *describe_retained_volume(const struct cluster *cluster, const
 		    plan_summarize_replicas(meta, node->id).not_elsewhere == 0)
 			continue;
 		snprintf(ret_message, CONTROL_WHY_BYTES, "the claim of %s was deleted while it was stopped, and is "
-			 "kept because it may have the last copy of partitions; reserve its volume for the next claim, "
-			 "then remove the claim's finalizers (kubernetes.md, \"A deleted claim\")", node->name);
+			 "kept because it may have the last copy of partitions; release it with `release-claim "
+			 "--keep-data` (kubernetes.md, \"A deleted claim\")", node->name);
 		return "VOLUME_RETAINED";
 	}
 	return NULL;
