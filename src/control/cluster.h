@@ -66,7 +66,8 @@ struct node_process {			/* as the launcher reports it */
 	bool is_template_accepted;	/* the platform has checked the new one */
 	bool has_other_image;		/* than the one with which it last served */
 	bool is_unplaced;		/* it has a volume, and the platform finds no machine for it */
-	bool is_stranded;		/* it would find one, if the volume were not bound to another */
+	bool is_stranded;		/* that volume is bound to a machine that does not take it */
+	bool is_in_maintenance;		/* somebody has taken that machine out of service, and may bring it back */
 	const char *stop_obstacle;	/* NULL, or why no stop can be planned now: a sentence after its name */
 	char restart[128];		/* "", or how a container of its present pod has ended */
 	char exit[320];			/* "exited on signal 9"; after a failure, with the node's own reason */
@@ -114,7 +115,8 @@ struct node {
 	struct node_health *health;	/* kept by health.c; may be NULL */
 	struct node_usage *usage;	/* kept by autoscaling/usage.c; may be NULL */
 	uint64_t renewal_retry_ms;	/* kept by certificates.c */
-	uint64_t stranded_ms;		/* kept by operations/lost_machine.c */
+	uint64_t stranded_ms;		/* kept by operations/lost_machine.c, with the next */
+	char place_obstacle[CONTROL_WHY_BYTES];	/* why it has no other place yet, or "" */
 	uint64_t down_ms;		/* kept by operations/status.c: since when it has not run, or 0 */
 
 	/* Kept by operations/heal.c. */

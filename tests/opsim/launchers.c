@@ -358,6 +358,12 @@ static int kubernetes_delete_volume(struct launcher *l, const struct node *node,
 	return E_AGAIN;
 }
 
+static int kubernetes_reserve_place(struct launcher *l, struct node *node, uint64_t peers, char *why)
+{
+	(void)l, (void)node, (void)peers;
+	return is_out(why) ? E_AGAIN : OK;
+}
+
 static int kubernetes_create_volume(struct launcher *l, struct node *node, char *why)
 {
 	struct machine *m = machine_of(node);
@@ -597,6 +603,7 @@ struct launcher *model_launcher_open(void)
 		.find_refusal = policies_find_refusal,
 		.build_revision = kubernetes_build_revision,
 		.find_revision = kubernetes_build_revision,
+		.reserve_place = kubernetes_reserve_place,
 		.delete_volume = kubernetes_delete_volume,
 	};
 	static struct launcher local = { &local_calls, .identity = "", .timeout_factor = 1 };

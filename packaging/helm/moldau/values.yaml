@@ -73,6 +73,8 @@ nodes:
   podSpec: {}
   # false: the pod of a machine that does not respond is never removed by force, and its healing waits for you.
   forceDelete: true
+  # true: a ClusterRole lets the control plane read Nodes and PersistentVolumes, to tell what has become of a machine.
+  readMachines: false
   # offline: the storage driver expands only detached volumes, so brokers are stopped for it, one at a time.
   volumeExpansion: online
 

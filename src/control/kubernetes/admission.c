@@ -9,67 +9,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/mem.h"
 #include "control/kubernetes/templates.h"
 #include "control/store/record.h"
 
-#define TIMEOUT_S 30
 #define POD_DELAY_MS 2000		/* the controller normally takes far less to create a pod */
-#define ASK_INTERVAL_MS 2000
 #define RETRY_INTERVAL_MS 30000		/* after a refusal */
 #define ANNOTATION_RETRY "moldau/retry"
-
-struct kube_inquiry {
-	bool in_flight;
-	bool is_abandoned;		/* its node is gone, and the response frees it */
-	bool is_accepted;
-	uint64_t due_ms;
-	char refusal[CONTROL_WHY_BYTES];
-};
-
-static void abandon_inquiry(struct kube_inquiry *inquiry)
-{
-	inquiry->is_abandoned = true;
-	if (!inquiry->in_flight)
-		mem_free(inquiry);
-}
-
-void kubernetes_open_inquiries(struct kubernetes_node *state)
-{
-	state->dry_run = mem_alloc(sizeof *state->dry_run);
-	state->events = mem_alloc(sizeof *state->events);
-}
-
-void kubernetes_close_inquiries(struct kubernetes_node *state)
-{
-	abandon_inquiry(state->dry_run);
-	abandon_inquiry(state->events);
-}
-
-static bool is_due(const struct kube_objects *objects, const struct kube_inquiry *inquiry)
-{
-	return !inquiry->in_flight && control_now_ms() >= inquiry->due_ms &&
-	       control_now_ms() >= objects->api.throttled_until_ms;
-}
-
-static void send_inquiry(struct kube_objects *objects, struct kube_inquiry *inquiry, struct kube_request request)
-{
-	inquiry->in_flight = true;
-	request.timeout_s = TIMEOUT_S;
-	request.ctx = inquiry;
-	kube_api_send(&objects->api, &request);
-}
-
-/* False: it has been freed. */
-static bool end_inquiry(struct kube_inquiry *inquiry)
-{
-	inquiry->in_flight = false;
-	inquiry->due_ms = control_now_ms() + ASK_INTERVAL_MS;
-	if (!inquiry->is_abandoned)
-		return true;
-	mem_free(inquiry);
-	return false;
-}
 
 /* ---- pods ---- */
 
@@ -81,7 +26,7 @@ static void on_events(void *ctx, int status, json_t *body, const char *error)
 	struct kube_inquiry *inquiry = ctx;
 
 	(void)error;
-	if (!end_inquiry(inquiry) || status != 200)
+	if (!inquiry_end(inquiry) || status != 200)
 		return;
 	for (size_t i = 0; i < json_array_size(items); i++) {
 		const json_t *event = json_array_get(items, i);
@@ -118,13 +63,13 @@ static void ask_about_missing_pod(struct launcher *l, struct node *node, const j
 	}
 	if (state->podless_ms == 0)
 		state->podless_ms = state->prompted_ms = control_now_ms();
-	if (control_now_ms() - state->podless_ms < POD_DELAY_MS || !is_due(objects, state->events))
+	if (control_now_ms() - state->podless_ms < POD_DELAY_MS || !inquiry_is_due(objects, state->events))
 		return;
 	if (control_now_ms() - state->prompted_ms > RETRY_INTERVAL_MS)
 		prompt_controller(objects, state, set);
 	snprintf(query, sizeof query, "?fieldSelector=reason%%3DFailedCreate,involvedObject.uid%%3D%.64s",
 		 record_text(set, "metadata.uid"));
-	send_inquiry(objects, state->events, (struct kube_request){ "GET", KUBE_EVENT, query, .on_done = on_events });
+	inquiry_send(objects, state->events, (struct kube_request){ "GET", KUBE_EVENT, query, .on_done = on_events });
 }
 
 const char *kubernetes_pod_refusal(const struct node *node)
@@ -149,7 +94,7 @@ static void on_dry_run(void *ctx, int status, json_t *body, const char *error)
 	struct kube_inquiry *inquiry = ctx;
 
 	(void)error;
-	if (!end_inquiry(inquiry) || kube_status_is_transient(status))
+	if (!inquiry_end(inquiry) || kube_status_is_transient(status))
 		return;
 	inquiry->is_accepted = status / 100 == 2;
 	inquiry->due_ms = control_now_ms() + RETRY_INTERVAL_MS;
@@ -167,12 +112,12 @@ static void try_template(struct launcher *l, struct node *node, const json_t *se
 		state->dry_run->is_accepted = true;
 		state->dry_run->refusal[0] = 0;
 	}
-	if (state->dry_run->is_accepted || !is_due(&k->objects, state->dry_run))
+	if (state->dry_run->is_accepted || !inquiry_is_due(&k->objects, state->dry_run))
 		return;
 	json_t *manifest = manifest_stateful_set(&k->options, node), *merged = kube_merge_manifest(set, manifest);
 
 	snprintf(suffix, sizeof suffix, "/%s?dryRun=All&" KUBE_STRICT, record_text(manifest, "metadata.name"));
-	send_inquiry(&k->objects, state->dry_run,
+	inquiry_send(&k->objects, state->dry_run,
 		     (struct kube_request){ "PUT", KUBE_STATEFUL_SET, suffix, merged, .on_done = on_dry_run });
 	json_decref(merged);
 	json_decref(manifest);

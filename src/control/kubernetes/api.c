@@ -16,7 +16,7 @@
 #define BACKOFF_MIN_MS UINT64_C(200)
 #define BACKOFF_DOUBLINGS_MAX 5
 
-const struct kube_kind_info kube_kinds[KUBE_EVENT + 1] = {
+const struct kube_kind_info kube_kinds[KUBE_VOLUME + 1] = {
 	[KUBE_POD] = { "Pod", "v1", "pods" },
 	[KUBE_STATEFUL_SET] = { "StatefulSet", "apps/v1", "statefulsets" },
 	[KUBE_SERVICE] = { "Service", "v1", "services" },
@@ -24,6 +24,8 @@ const struct kube_kind_info kube_kinds[KUBE_EVENT + 1] = {
 	[KUBE_SECRET] = { "Secret", "v1", "secrets" },
 	[KUBE_BUDGET] = { "PodDisruptionBudget", "policy/v1", "poddisruptionbudgets" },
 	[KUBE_EVENT] = { "Event", "v1", "events" },
+	[KUBE_MACHINE] = { "Node", "v1", "nodes" },
+	[KUBE_VOLUME] = { "PersistentVolume", "v1", "persistentvolumes" },
 };
 
 struct exchange {
@@ -89,12 +91,20 @@ static const char *null_if_empty(const char *text)
 	return text && text[0] ? text : NULL;
 }
 
-void kube_api_send(struct kube_api *api, const struct kube_request *request)
+static json_t *format_target(const struct kube_api *api, const struct kube_request *request)
 {
 	const struct kube_kind_info *kind = &kube_kinds[request->kind];
+
+	if (request->kind == KUBE_MACHINE || request->kind == KUBE_VOLUME)
+		return json_sprintf("/api/%s/%s%s", kind->api_version, kind->plural, request->suffix);
+	return json_sprintf("/%s/%s/namespaces/%s/%s%s", strchr(kind->api_version, '/') ? "apis" : "api",
+			    kind->api_version, api->namespace, kind->plural, request->suffix);
+}
+
+void kube_api_send(struct kube_api *api, const struct kube_request *request)
+{
 	struct exchange *exchange = mem_alloc(sizeof *exchange);
-	json_t *target = json_sprintf("/%s/%s/namespaces/%s/%s%s", strchr(kind->api_version, '/') ? "apis" : "api",
-				      kind->api_version, api->namespace, kind->plural, request->suffix);
+	json_t *target = format_target(api, request);
 	char *body = request->body ? json_dumps(request->body, JSON_COMPACT) : NULL;
 	char *token = read_credential(api, "token"), *ca = read_credential(api, "ca");
 	char *certificate = read_credential(api, "certificate"), *key = read_credential(api, "key");

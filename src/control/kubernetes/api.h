@@ -16,6 +16,8 @@ enum kube_kind {
 	KUBE_BUDGET,
 	KUBE_KINDS_N,			/* of those that are cached */
 	KUBE_EVENT = KUBE_KINDS_N,
+	KUBE_MACHINE,			/* these two are in no namespace, and few installations may read them */
+	KUBE_VOLUME,
 };
 
 /* In a query: the server refuses members that it does not know, instead of dropping them. */
@@ -25,7 +27,7 @@ struct kube_kind_info {
 	const char *name, *api_version, *plural;
 };
 
-extern const struct kube_kind_info kube_kinds[KUBE_EVENT + 1];
+extern const struct kube_kind_info kube_kinds[KUBE_VOLUME + 1];
 
 struct kube_api {
 	struct transfer_pool *http;

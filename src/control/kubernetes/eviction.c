@@ -72,9 +72,7 @@ void kubernetes_observe_pod(struct launcher *l, struct node *node, const json_t 
 	process->is_outdated = kubernetes_is_outdated(l, node, pod);
 	process->is_template_accepted = kubernetes_template_is_accepted(node);
 	process->has_other_image = kubernetes_has_other_image(l, node);
-	process->is_unplaced = pod_is_unschedulable(pod) && kubernetes_pod_has_bound_claim(l, node, pod);
-	process->is_stranded = process->is_unplaced && pod_is_stranded(pod) &&
-			       !kubernetes_of(l)->objects.caches[KUBE_POD].error[0];
+	kubernetes_observe_machine(l, node, pod);
 	const char *obstacle = process->running ? find_stop_obstacle(l, node) : NULL;
 
 	if (obstacle)

@@ -149,7 +149,10 @@ static void open_node(struct launcher *l, struct node *node)
 
 	node->launcher_data = state;
 	state->custom_digest = templates_digest(kubernetes_of(l)->options.templates, node);
-	kubernetes_open_inquiries(state);
+	state->dry_run = mem_alloc(sizeof *state->dry_run);
+	state->events = mem_alloc(sizeof *state->events);
+	state->machine = mem_alloc(sizeof *state->machine);
+	state->volume = mem_alloc(sizeof *state->volume);
 	kubernetes_adopt_volume(l, node);
 	kubernetes_adopt_pod(l, node);
 	kubernetes_adopt_zone(l, node);
@@ -163,7 +166,10 @@ static void close_node(struct launcher *l, struct node *node)
 	kafka_client_free(state->client);
 	json_decref(state->certificates);
 	json_decref(state->custom_digest);
-	kubernetes_close_inquiries(state);
+	inquiry_abandon(state->dry_run);
+	inquiry_abandon(state->events);
+	inquiry_abandon(state->machine);
+	inquiry_abandon(state->volume);
 	mem_free(state);
 	node->launcher_data = NULL;
 }
@@ -213,16 +219,6 @@ static void update_metadata(struct kubernetes_launcher *k, const struct node *no
 		warn_if_refused(k, kube_replace(&k->objects, kind, changed, why), why);
 }
 
-static void note_machine(struct node *node, const json_t *pod)
-{
-	json_t *machine = record_get(pod, "spec.nodeName");
-
-	if (!machine || json_equal(machine, node_json_machine(node)))
-		return;
-	node_put_machine(node, json_copy(machine));
-	cluster_save(node->cluster);
-}
-
 /* A pod of an earlier release has no probe for being in sync, but a readiness gate. */
 static void maintain_node(struct launcher *l, struct node *node, node_predicate *is_in_sync)
 {
@@ -232,6 +228,8 @@ static void maintain_node(struct launcher *l, struct node *node, node_predicate 
 	char why[CONTROL_WHY_BYTES], name[MANIFEST_NAME_BYTES];
 
 	kubernetes_inquire(l, node);
+	kubernetes_ask_about_machine(l, node);
+	kubernetes_release_unused_place(l, node);
 	if (state->stop != STOP_NONE)
 		return;
 	update_metadata(k, node, KUBE_SECRET, manifest_name(node, "", name));
@@ -246,7 +244,6 @@ static void maintain_node(struct launcher *l, struct node *node, node_predicate 
 	warn_if_refused(k, kubernetes_unprotect_mounted_volume(l, node, why), why);
 	kubernetes_note_served_image(l, node);
 	kubernetes_measure_volume(node);
-	note_machine(node, pod);
 	if (node->serving)
 		kubernetes_adopt_zone(l, node);
 }
@@ -369,6 +366,7 @@ struct launcher *kubernetes_launcher_open(struct loop_os *loop, const struct kub
 		.build_revision = kubernetes_build_revision,
 		.find_revision = kubernetes_find_revision,
 		.delete_volume = kubernetes_delete_volume,
+		.reserve_place = kubernetes_reserve_place,
 		.maintain_store = kubernetes_maintain_store,
 	};
 	json_t *access = kubeconfig_load(options->kubeconfig, why);

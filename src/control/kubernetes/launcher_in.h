@@ -2,6 +2,7 @@
 #ifndef CONTROL_KUBERNETES_LAUNCHER_IN_H
 #define CONTROL_KUBERNETES_LAUNCHER_IN_H
 
+#include "control/kubernetes/inquiry.h"
 #include "control/kubernetes/manifests.h"
 #include "control/kubernetes/objects.h"
 #include "control/kubernetes/stop_plan.h"
@@ -54,6 +55,14 @@ struct kubernetes_node {
 	uint64_t podless_ms;		/* since when its StatefulSet lacks its pod, or 0 */
 	uint64_t prompted_ms;
 
+	/* machines.c */
+	struct kube_inquiry *machine, *volume;
+	bool is_stranded;
+
+	/* placeholder.c */
+	bool wants_place;		/* it was asked for since the last maintenance */
+	uint64_t unusable_place_ms;	/* since when the placeholder has not run on its bound claim, or 0 */
+
 	struct kafka_client *client;	/* asks for used_bytes; may be NULL */
 	uint64_t used_bytes, measure_due_ms;
 };
@@ -92,8 +101,6 @@ void kubernetes_note_refused_stop(struct node *node, const char *why);
 void kubernetes_observe_pod(struct launcher *l, struct node *node, const json_t *pod);
 
 /* admission.c */
-void kubernetes_open_inquiries(struct kubernetes_node *state);
-void kubernetes_close_inquiries(struct kubernetes_node *state);
 /* Once a second. */
 void kubernetes_inquire(struct launcher *l, struct node *node);
 /* Whether it has what the operator's templates add now. */
@@ -110,6 +117,9 @@ int kubernetes_ensure_access(struct launcher *l, struct node *node, bool may_mov
 int kubernetes_renew_certificates(struct launcher *l, struct node *node, char *why);
 
 /* volumes.c */
+json_t *kubernetes_find_claim(struct launcher *l, const struct node *node, int64_t volume);
+/* The number of the node's claim that this pod spec mounts, or 0. */
+int64_t kubernetes_mounted_volume(const struct node *node, const json_t *pod_spec);
 void kubernetes_adopt_volume(struct launcher *l, struct node *node);
 /* Whether the node's pod has started on its current claim, and is not terminating. */
 bool kubernetes_pod_holds_volume(struct launcher *l, const struct node *node);
@@ -121,12 +131,23 @@ int kubernetes_create_volume(struct launcher *l, struct node *node, char *why);
 /* Gives a node whose pod has never been scheduled its next claim, and deletes the old one unless that is bound. */
 int kubernetes_exchange_unused_claim(struct launcher *l, struct node *node, char *why);
 int kubernetes_delete_volume(struct launcher *l, const struct node *node, int64_t volume, char *why);
-/* Whether the node's pod, which may be NULL, has the node's current claim, and that has a volume. */
-bool kubernetes_pod_has_bound_claim(struct launcher *l, const struct node *node, const json_t *pod);
 /* Before a start: takes the stranded volume again, if its machine has come back and has got the pod. */
 void kubernetes_return_to_stranded_volume(struct launcher *l, struct node *node);
 int64_t kubernetes_volume_gib(struct launcher *l, const struct node *node);
 int kubernetes_expand_volume(struct launcher *l, struct node *node, char *why);
+
+/* machines.c */
+/* Once a second. */
+void kubernetes_ask_about_machine(struct launcher *l, struct node *node);
+/* Sets is_unplaced, is_stranded and is_in_maintenance of the node's process. */
+void kubernetes_observe_machine(struct launcher *l, struct node *node, const json_t *pod);
+
+/* placeholder.c */
+int kubernetes_reserve_place(struct launcher *l, struct node *node, uint64_t peers, char *why);
+/* Before a start. OK once no placeholder has the node's current claim. */
+int kubernetes_vacate_place(struct launcher *l, struct node *node, char *why);
+/* Once a second. */
+void kubernetes_release_unused_place(struct launcher *l, struct node *node);
 
 /* zones.c. These do nothing but for the third quorum node of a cluster with two zones. */
 /* When the node gets a new volume. */

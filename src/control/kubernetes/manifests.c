@@ -18,6 +18,8 @@
 
 #define ANNOTATION_DIGEST "moldau/manifest"
 #define ANNOTATION_SETTINGS "moldau/settings"
+#define ANNOTATION_RESERVED "moldau/replaces-lost-machine"
+#define LABEL_PLACEHOLDER "moldau/placeholder-for"
 #define SLUG_CHARS 24			/* with the rest, within the 52 that the name of a StatefulSet may have */
 #define QUORUM_VOLUME_GIB 10
 #define SECRET_BYTES_MAX (1u << 20)
@@ -104,6 +106,12 @@ bool manifest_is_applied(const json_t *manifest, const json_t *object)
 	return json_equal(record_get(manifest, "metadata.annotations." ANNOTATION_DIGEST),
 			  record_get(object, "metadata.annotations." ANNOTATION_DIGEST)) &&
 	       record_int(manifest, "spec.replicas") == record_int(object, "spec.replicas");
+}
+
+bool manifest_is_made_from(const json_t *pod, const json_t *set)
+{
+	return json_equal(record_get(pod, "metadata.annotations." ANNOTATION_TEMPLATE),
+			  record_get(set, "spec.template.metadata.annotations." ANNOTATION_TEMPLATE));
 }
 
 /* cluster and node may be NULL. */
@@ -196,6 +204,27 @@ json_t *manifest_kept_stateful_set(const json_t *existing, const struct node *no
 	return set;
 }
 
+/* Its pod lacks the labels by which the node's Services and its disruption budget select. */
+json_t *manifest_placeholder(const struct kubernetes_options *options, const struct node *node, const json_t *existing,
+			     const json_t *peers, const json_t *machines)
+{
+	json_t *template = json_deep_copy(record_get(existing, "spec.template"));
+	json_t *labels = record_get(template, "metadata.labels");
+	char name[MANIFEST_NAME_BYTES];
+
+	json_object_del(labels, LABEL_NODE);
+	json_object_update_new(labels, json_pack("{s:s, s:s}", LABEL_ROLE, "placeholder", LABEL_PLACEHOLDER, node->name));
+	pod_template_make_placeholder(node, peers, machines, record_get(template, "spec"));
+	json_t *spec = json_pack("{s:i, s:s, s:s, s:{s:s}, s:{s:{s:s, s:s}}, s:o}", "replicas", 1,
+				 "serviceName", manifest_name(node, PLACEHOLDER_SUFFIX, name),
+				 "podManagementPolicy", "Parallel", "updateStrategy", "type", "OnDelete",
+				 "selector", "matchLabels", LABEL_CLUSTER_ID, node->cluster->id,
+				 LABEL_PLACEHOLDER, node->name,
+				 "template", annotate_with_digest(template, ANNOTATION_TEMPLATE));
+
+	return build_object(KUBE_STATEFUL_SET, name, owner_of(options, node), NULL, spec);
+}
+
 static void add_port(json_t *ports, enum node_port port)
 {
 	json_array_append_new(ports, json_pack("{s:o, s:i}", "name", json_sprintf("tcp-%d", (int)port), "port", port));
@@ -279,6 +308,17 @@ json_t *manifest_claim(const struct kubernetes_options *options, const struct no
 				 json_sprintf("%lldGi", (long long)manifest_volume_gib(node)));
 
 	return build_object(KUBE_CLAIM, manifest_claim_name(node, volume, name), owner_of(options, node), NULL, spec);
+}
+
+json_t *manifest_reserve_claim(json_t *claim)
+{
+	json_object_set_new(record_get(claim, "metadata.annotations"), ANNOTATION_RESERVED, json_string("true"));
+	return claim;
+}
+
+bool manifest_is_reserved_claim(const json_t *claim)
+{
+	return record_get(claim, "metadata.annotations." ANNOTATION_RESERVED) != NULL;
 }
 
 double manifest_parse_quantity(const char *text)

@@ -4,6 +4,7 @@
  * For node broker-1 of cluster "Demo", whose id begins with 1a2b3c4d:
  *   demo-1a2b3c4d-broker-1          a StatefulSet of one pod, its Service and the Secret with its certificates
  *   demo-1a2b3c4d-broker-1-data-N   the claim of its Nth volume
+ *   demo-1a2b3c4d-broker-1-next     the StatefulSet of its placeholder, while it looks for another machine
  *   demo-1a2b3c4d-broker-1-public   the Service for public access
  *   demo-1a2b3c4d-broker-1-private  the Service for clients of the same network, outside Kubernetes
  *   demo-1a2b3c4d-broker            the disruption budget of all brokers
@@ -21,6 +22,8 @@
 #define LABEL_CLUSTER_ID "moldau/cluster-id"
 #define LABEL_NODE "moldau/node"
 #define LABEL_CHANNEL_ID "moldau/channel-id"
+#define LABEL_HOSTNAME "kubernetes.io/hostname"
+#define PLACEHOLDER_SUFFIX "-next"
 #define ANNOTATION_TEMPLATE "moldau/template"	/* of a pod: the digest of its template */
 #define ANNOTATION_HOSTS "moldau/hosts"		/* of a Secret: what its certificates are for */
 #define CONDITION_IN_SYNC "moldau/in-sync"	/* the readiness gate of pods that earlier releases made */
@@ -44,8 +47,14 @@ json_t *manifest_hostname(const struct balancer_options *balancer, const struct 
 json_t *manifest_stateful_set(const struct kubernetes_options *options, const struct node *node);
 /* The existing StatefulSet with a replica and the node's current claim, but with its own image and arguments. */
 json_t *manifest_kept_stateful_set(const json_t *existing, const struct node *node);
+/* From the node's existing StatefulSet. peers and machines are arrays of the names that its pod must avoid. */
+json_t *manifest_placeholder(const struct kubernetes_options *options, const struct node *node, const json_t *existing,
+			     const json_t *peers, const json_t *machines);
 json_t *manifest_service(const struct kubernetes_options *options, const struct node *node, enum service_kind kind);
 json_t *manifest_claim(const struct kubernetes_options *options, const struct node *node, int64_t volume);
+/* Marks the claim as the successor of one on a lost machine, and returns it. */
+json_t *manifest_reserve_claim(json_t *claim);
+bool manifest_is_reserved_claim(const json_t *claim);
 /* hosts becomes ANNOTATION_HOSTS. */
 json_t *manifest_certificates(const struct kubernetes_options *options, const struct node *node,
 			      char *const pem[CERTIFICATE_N], const char *hosts);
@@ -76,6 +85,8 @@ double manifest_parse_quantity(const char *text);
 void manifest_digest(const json_t *value, char ret[MANIFEST_DIGEST_BYTES]);
 /* Whether the object was last written from this manifest. */
 bool manifest_is_applied(const json_t *manifest, const json_t *object);
+/* Whether the pod has the StatefulSet's present template. */
+bool manifest_is_made_from(const json_t *pod, const json_t *set);
 
 /* Whether the labels are those of a cluster of this name, as far as a label can hold one. */
 bool manifest_labels_name_cluster(const json_t *labels, const char *name);

@@ -135,7 +135,7 @@ bool pod_is_unschedulable(const json_t *pod)
 }
 
 /*
- * The control plane may not list machines, so it goes by the scheduler's words. The scheduler looks at a volume only
+ * Where the control plane may not read machines, it has only these words. The scheduler looks at a volume only
  * for machines that have the zone and the room. Some releases consider only the machine of a local volume.
  */
 bool pod_is_stranded(const json_t *pod)
@@ -154,6 +154,20 @@ bool pod_is_stranded(const json_t *pod)
 		if (strstr(record_text(scheduled, "message"), signs[i]))
 			return pod_is_unschedulable(pod);
 	return false;
+}
+
+bool pod_has_met_cordon(const json_t *pod)
+{
+	const json_t *scheduled = find_entry(record_get(pod, "status.conditions"), "type", "PodScheduled");
+
+	return strstr(record_text(scheduled, "message"), "were unschedulable") != NULL;
+}
+
+bool pod_is_evicted(const json_t *pod)
+{
+	const json_t *disruption = find_entry(record_get(pod, "status.conditions"), "type", "DisruptionTarget");
+
+	return strcmp(record_text(disruption, "reason"), "EvictionByEvictionAPI") == 0;
 }
 
 bool pod_has_condition(const json_t *pod, const char *type)

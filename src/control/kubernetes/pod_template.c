@@ -20,6 +20,7 @@
 #define TLS_PATH "/etc/moldau/tls"
 #define TIERED_PATH "/etc/moldau/tiered-storage"
 #define CHANNEL_DEFAULTS_PATH "/etc/moldau/channel-defaults"
+#define REQUIRED "requiredDuringSchedulingIgnoredDuringExecution"
 #define GRACE_S 60
 #define CHANNEL_GRACE_S 15
 #define CHANNEL_BASE_MIB 96		/* beside its open files: fetched batches, and the decoder */
@@ -185,7 +186,7 @@ static json_t *build_affinity(const struct node *node)
 {
 	return json_pack("{s:{s:[{s:i, s:{s:s, s:{s:{s:s, s:O}}}}]}}", "podAntiAffinity",
 			 "preferredDuringSchedulingIgnoredDuringExecution", "weight", 100, "podAffinityTerm",
-			 "topologyKey", "kubernetes.io/hostname", "labelSelector", "matchLabels",
+			 "topologyKey", LABEL_HOSTNAME, "labelSelector", "matchLabels",
 			 LABEL_CLUSTER_ID, node->cluster->id, LABEL_ROLE, node_json_kind(node));
 }
 
@@ -247,27 +248,65 @@ static json_t *ensure_member(json_t *object, const char *name, json_t *empty)
 	return empty;
 }
 
-/* Terms are alternatives, so each of the operator's gets the requirement. NotIn alone allows a machine of no zone. */
+static json_t *ensure_affinity(json_t *spec, const char *kind)
+{
+	return ensure_member(ensure_member(spec, "affinity", json_object()), kind, json_object());
+}
+
+/* Terms are alternatives, so each of the operator's gets the requirement. Takes that over. */
+static void require_of_machine(json_t *spec, const char *list, json_t *requirement)
+{
+	json_t *required = ensure_member(ensure_affinity(spec, "nodeAffinity"), REQUIRED, json_object());
+	json_t *terms = ensure_member(required, "nodeSelectorTerms", json_array());
+
+	if (json_array_size(terms) == 0)
+		json_array_append_new(terms, json_object());
+	for (size_t i = 0; i < json_array_size(terms); i++)
+		if (json_is_object(json_array_get(terms, i)))
+			json_array_append(ensure_member(json_array_get(terms, i), list, json_array()), requirement);
+	json_decref(requirement);
+}
+
+/* NotIn alone allows a machine of no zone. */
 void pod_template_require_other_zone(const struct kubernetes_options *options, const struct node *node, json_t *spec)
 {
-	json_t *affinity = ensure_member(ensure_member(spec, "affinity", json_object()), "nodeAffinity", json_object());
-	json_t *required = ensure_member(affinity, "requiredDuringSchedulingIgnoredDuringExecution", json_object());
-	json_t *terms = ensure_member(required, "nodeSelectorTerms", json_array());
-	const json_t *zones = spec_get_client_subnets(cluster_get_spec(node->cluster));
+	json_t *zones = json_deep_copy(spec_get_client_subnets(cluster_get_spec(node->cluster)));
 	const char *label = options->zone_label;
 
 	json_object_del(json_object_get(spec, "nodeSelector"), label);
-	if (json_array_size(terms) == 0)
-		json_array_append_new(terms, json_object());
-	for (size_t i = 0; i < json_array_size(terms); i++) {
-		if (!json_is_object(json_array_get(terms, i)))
-			continue;
-		json_t *expressions = ensure_member(json_array_get(terms, i), "matchExpressions", json_array());
+	require_of_machine(spec, "matchExpressions", json_pack("{s:s, s:s}", "key", label, "operator", "Exists"));
+	require_of_machine(spec, "matchExpressions",
+			   json_pack("{s:s, s:s, s:o}", "key", label, "operator", "NotIn", "values", zones));
+}
 
-		json_array_append_new(expressions, json_pack("{s:s, s:s}", "key", label, "operator", "Exists"));
-		json_array_append_new(expressions, json_pack("{s:s, s:s, s:o}", "key", label, "operator", "NotIn",
-							     "values", json_deep_copy(zones)));
-	}
+/* ---- placeholders ---- */
+
+static void avoid_peers(const struct node *node, const json_t *peers, json_t *spec)
+{
+	json_t *terms = ensure_member(ensure_affinity(spec, "podAntiAffinity"), REQUIRED, json_array());
+	json_t *selector = json_pack("{s:{s:s}, s:[{s:s, s:s, s:O}]}", "matchLabels", LABEL_CLUSTER_ID,
+				     node->cluster->id, "matchExpressions", "key", LABEL_NODE, "operator", "In",
+				     "values", peers);
+
+	json_array_append_new(terms, json_pack("{s:s, s:o}", "topologyKey", LABEL_HOSTNAME, "labelSelector", selector));
+}
+
+/* The probes stay, since policies may demand them. That of the start allows an hour, and the others wait for it. */
+void pod_template_make_placeholder(const struct node *node, const json_t *peers, const json_t *machines, json_t *spec)
+{
+	json_t *container = json_array_get(record_get(spec, "containers"), 0);
+	json_t *claim = record_get(json_array_get(record_get(spec, "volumes"), 0), "persistentVolumeClaim");
+	char name[MANIFEST_NAME_BYTES];
+
+	json_object_set_new(container, "args", json_pack("[s, s]", "sleep", "86400"));
+	json_object_set_new(claim, "claimName", json_string(manifest_claim_name(node, node_get_volume(node) + 1, name)));
+	json_object_set_new(spec, "terminationGracePeriodSeconds", json_integer(0));
+	if (json_array_size(peers) > 0)
+		avoid_peers(node, peers, spec);
+	for (size_t i = 0; i < json_array_size(machines); i++)	/* a field takes only one value */
+		require_of_machine(spec, "matchFields",
+				   json_pack("{s:s, s:s, s:[O]}", "key", "metadata.name", "operator", "NotIn", "values",
+					     json_array_get(machines, i)));
 }
 
 /* ---- channels ---- */

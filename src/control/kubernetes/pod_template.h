@@ -30,4 +30,7 @@ static inline bool pod_is_founded(const struct node *node)
 /* A new object: the spec of the pod of a channel, which serves its status at PORT_METRICS. */
 json_t *pod_template_channel_spec(const struct kubernetes_options *options, const struct managed_channel *channel);
 
+/* Turns the spec of the node's pod into that of its placeholder; see manifest_placeholder(). */
+void pod_template_make_placeholder(const struct node *node, const json_t *peers, const json_t *machines, json_t *spec);
+
 #endif

@@ -171,16 +171,10 @@ void kubernetes_poll(struct launcher *l, struct node *node, struct node_process 
 		state->stop = STOP_NONE;
 }
 
-static bool is_made_from(const json_t *pod, const json_t *set)
-{
-	return json_equal(record_get(pod, "metadata.annotations." ANNOTATION_TEMPLATE),
-			  record_get(set, "spec.template.metadata.annotations." ANNOTATION_TEMPLATE));
-}
-
 /* Kubernetes restarts a node by itself, from the old template. */
 static bool must_be_replaced(struct launcher *l, struct node *node, const json_t *pod, const json_t *set)
 {
-	if (is_made_from(pod, set))
+	if (manifest_is_made_from(pod, set))
 		return false;
 	if (kubernetes_volume_state(l, node) == VOLUME_TERMINATING)	/* that would go with the pod */
 		return false;
@@ -214,7 +208,7 @@ static int adopt_next_run(struct launcher *l, struct node *node, char *why)
 		return err;
 	} else if (pod_latest_run(pod)[0] && strcmp(pod_latest_run(pod), state->run) != 0) {
 		adopt_run(state, pod);
-		state->process.has_old_settings = !is_made_from(pod, set);
+		state->process.has_old_settings = !manifest_is_made_from(pod, set);
 		return OK;
 	} else {
 		pod_describe_wait(pod, why);
@@ -247,6 +241,8 @@ int kubernetes_start(struct launcher *l, struct node *node, char *why)
 	/* A node that starts as before has these objects, and new labels that are refused must not keep it down. */
 	int err = !set || node->start.takes_change ? kubernetes_ensure_access(l, node, true, why) : OK;
 
+	if (err == OK)
+		err = kubernetes_vacate_place(l, node, why);
 	if (err == OK && !set)		/* a budget that counts fewer nodes would allow a second eviction */
 		err = kubernetes_ensure_budget(l, node->cluster, node->kind, why);
 	if (err == OK)

@@ -16,7 +16,7 @@
 
 #define GIB 1073741824.0
 
-static json_t *find_claim(struct launcher *l, const struct node *node, int64_t volume)
+json_t *kubernetes_find_claim(struct launcher *l, const struct node *node, int64_t volume)
 {
 	char name[MANIFEST_NAME_BYTES];
 
@@ -30,8 +30,7 @@ static void use_volume(struct node *node, int64_t volume)
 	cluster_save(node->cluster);
 }
 
-/* The number of the node's claim that this pod spec mounts, or 0. */
-static int64_t find_mounted_volume(const struct node *node, const json_t *pod_spec)
+int64_t kubernetes_mounted_volume(const struct node *node, const json_t *pod_spec)
 {
 	const json_t *volumes = record_get(pod_spec, "volumes");
 	char name[MANIFEST_NAME_BYTES];
@@ -48,6 +47,31 @@ static int64_t find_mounted_volume(const struct node *node, const json_t *pod_sp
 	return 0;
 }
 
+/* The record may have missed that the node has left a machine. Its old claim would then stay for ever. */
+static void adopt_stranded_volume(struct launcher *l, struct node *node)
+{
+	int64_t first = node_get_volume(node);
+
+	while (manifest_is_reserved_claim(kubernetes_find_claim(l, node, first)) && kubernetes_find_claim(l, node, first - 1))
+		first--;
+	if (first < node_get_volume(node) && node_get_stranded_volume(node) == 0)
+		node_put_stranded_volume(node, json_integer(first));
+}
+
+/* Release 0.7.0 has left machines for claims that could not be bound. */
+static void undo_move_without_place(struct launcher *l, struct node *node)
+{
+	int64_t old = node_get_stranded_volume(node);
+	const json_t *claim = kubernetes_find_claim(l, node, node_get_volume(node));
+
+	if (!claim || record_get(claim, "spec.volumeName") || !pod_is_unschedulable(kubernetes_find_pod(l, node)))
+		return;
+	if (old != node_get_volume(node) - 1 || !kubernetes_find_claim(l, node, old))
+		return;
+	use_volume(node, old);
+	node_mark_volume_served(node, true);
+}
+
 /*
  * A previous moldau-control may have died anywhere in the exchange of a volume, so the record can be ahead of the pod
  * or behind it. A claim that was made and never mounted is empty, and waits for the next exchange.
@@ -58,8 +82,8 @@ void kubernetes_adopt_volume(struct launcher *l, struct node *node)
 	const json_t *set = kube_find(&kubernetes_of(l)->objects, KUBE_STATEFUL_SET, manifest_name(node, "", name));
 	const json_t *pod = kubernetes_find_pod(l, node);
 	int64_t recorded = node_get_volume(node);
-	int64_t mounted = pod && !kube_is_terminating(pod) ? find_mounted_volume(node, record_get(pod, "spec")) : 0;
-	int64_t planned = find_mounted_volume(node, record_get(set, "spec.template.spec"));
+	int64_t mounted = pod && !kube_is_terminating(pod) ? kubernetes_mounted_volume(node, record_get(pod, "spec")) : 0;
+	int64_t planned = kubernetes_mounted_volume(node, record_get(set, "spec.template.spec"));
 	int64_t volume = mounted > 0 ? mounted : max(planned, recorded);
 	bool is_adopted = recorded == 0 && node_get_volume_served(node);	/* operations/catch_up.h */
 
@@ -67,6 +91,8 @@ void kubernetes_adopt_volume(struct launcher *l, struct node *node)
 		use_volume(node, volume);
 	if (is_adopted)
 		node_mark_volume_served(node, true);
+	adopt_stranded_volume(l, node);
+	undo_move_without_place(l, node);
 }
 
 /* Kubernetes keeps a deleted claim for as long as a pod has it, and restarts that pod's container on it. */
@@ -75,13 +101,13 @@ bool kubernetes_pod_holds_volume(struct launcher *l, const struct node *node)
 	const json_t *pod = kubernetes_find_pod(l, node);
 
 	return pod && !kube_is_terminating(pod) && pod_latest_run(pod)[0] &&
-	       find_mounted_volume(node, record_get(pod, "spec")) == node_get_volume(node);
+	       kubernetes_mounted_volume(node, record_get(pod, "spec")) == node_get_volume(node);
 }
 
 /* The contents of a volume cannot be seen from here. It is formatted if a node has served on it. */
 enum volume_state kubernetes_volume_state(struct launcher *l, struct node *node)
 {
-	const json_t *claim = find_claim(l, node, node_get_volume(node));
+	const json_t *claim = kubernetes_find_claim(l, node, node_get_volume(node));
 
 	if (!claim)
 		return VOLUME_MISSING;
@@ -117,9 +143,9 @@ int kubernetes_create_volume(struct launcher *l, struct node *node, char *why)
 {
 	struct kubernetes_launcher *k = kubernetes_of(l);
 	int64_t volume = node_get_volume(node);
-	const json_t *old = find_claim(l, node, volume);
+	const json_t *old = kubernetes_find_claim(l, node, volume), *next = kubernetes_find_claim(l, node, volume + 1);
 
-	if (!find_claim(l, node, volume + 1))
+	if (!next || (manifest_is_reserved_claim(next) && kube_is_terminating(next)))
 		return kube_ensure(&k->objects, KUBE_CLAIM, manifest_claim(&k->options, node, volume + 1), why);
 	int err = set_protection(l, node, false, why);
 
@@ -128,14 +154,15 @@ int kubernetes_create_volume(struct launcher *l, struct node *node, char *why)
 	why[0] = 0;
 	if (old && !kube_is_terminating(old))
 		snprintf(why, CONTROL_WHY_BYTES, "the old one is kept in claim %s", record_text(old, "metadata.name"));
-	kubernetes_try_other_zone(l, node);
+	if (!manifest_is_reserved_claim(next))		/* that one has its zone */
+		kubernetes_try_other_zone(l, node);
 	use_volume(node, volume + 1);
 	return OK;
 }
 
 int kubernetes_exchange_unused_claim(struct launcher *l, struct node *node, char *why)
 {
-	const json_t *old = find_claim(l, node, node_get_volume(node));
+	const json_t *old = kubernetes_find_claim(l, node, node_get_volume(node));
 	int err = kubernetes_create_volume(l, node, why);
 
 	if (err == OK && old && !record_get(old, "spec.volumeName"))
@@ -154,31 +181,27 @@ int kubernetes_delete_volume(struct launcher *l, const struct node *node, int64_
 	return err == OK ? kube_delete(objects, KUBE_CLAIM, name, KUBE_DEFAULT_GRACE, why) : err;
 }
 
-bool kubernetes_pod_has_bound_claim(struct launcher *l, const struct node *node, const json_t *pod)
-{
-	int64_t volume = node_get_volume(node);
-
-	return find_mounted_volume(node, record_get(pod, "spec")) == volume &&
-	       record_get(find_claim(l, node, volume), "spec.volumeName");
-}
-
 /* The node may be in sync on it by now. A pod is deleted only as it was seen, so none slips through. */
 void kubernetes_return_to_stranded_volume(struct launcher *l, struct node *node)
 {
 	const json_t *pod = kubernetes_find_pod(l, node);
-	int64_t old = node_get_stranded_volume(node);
+	int64_t old = node_get_volume(node) - 1;
 
-	if (old == 0 || old == node_get_volume(node) || kube_is_terminating(pod) || !record_get(pod, "spec.nodeName"))
+	if (node_get_stranded_volume(node) == 0 || kube_is_terminating(pod) || !record_get(pod, "spec.nodeName"))
 		return;
-	if (find_mounted_volume(node, record_get(pod, "spec")) != old)
+	if (!manifest_is_reserved_claim(kubernetes_find_claim(l, node, old + 1)))	/* it has left the volume for a fault */
 		return;
+	if (kubernetes_mounted_volume(node, record_get(pod, "spec")) != old)
+		return;
+	if (node_get_stranded_volume(node) == old)
+		node_drop_stranded_volume(node);
 	use_volume(node, old);
 	node_mark_volume_served(node, true);
 }
 
 int64_t kubernetes_volume_gib(struct launcher *l, const struct node *node)
 {
-	const json_t *claim = find_claim(l, node, node_get_volume(node));
+	const json_t *claim = kubernetes_find_claim(l, node, node_get_volume(node));
 
 	if (!claim || kube_is_terminating(claim))
 		return 0;
@@ -202,7 +225,7 @@ int kubernetes_expand_volume(struct launcher *l, struct node *node, char *why)
 {
 	struct kubernetes_launcher *k = kubernetes_of(l);
 	int64_t volume = node_get_volume(node);
-	const json_t *claim = find_claim(l, node, volume);
+	const json_t *claim = kubernetes_find_claim(l, node, volume);
 	double bytes = (double)manifest_volume_gib(node) * GIB;
 
 	if (!claim || kube_is_terminating(claim))	/* healing makes one of the right size */

@@ -269,7 +269,7 @@ static enum step_result replace_volume(struct operation *op, const struct volume
 	op->node->failed_starts = 0;
 	if (disks_is_cause(op))
 		disks_note_replaced(op->node);
-	if (facts->is_stranded)
+	if (facts->is_stranded && node_get_stranded_volume(op->node) == 0)
 		node_put_stranded_volume(op->node, json_integer(old));
 	op->node->stranded_ms = 0;
 	node_drop_volume_served(op->node);
@@ -288,12 +288,21 @@ static bool is_metadata_behind(const struct node *node)
 	return broker && broker->registered;
 }
 
+/* Without a next place, a node that left its volume would stay down when its machine returns (LOST-5). */
+static bool can_leave_machine(struct node *node, const struct volume_facts *facts)
+{
+	if (!facts->is_stranded || (facts->state != VOLUME_FORMATTED && facts->state != VOLUME_BLANK))
+		return false;
+	return plan_volume(facts) == PLAN_NEW_VOLUME && lost_machine_reserve_place(node);
+}
+
 static enum step_result attach_volume(struct operation *op)
 {
 	if (op->node->process.running)	/* started by a moldau-control that did not live to record it */
 		return STEP_DONE;
 	struct volume_facts facts = gather_volume_facts(op);
 
+	facts.is_stranded = can_leave_machine(op->node, &facts);
 	switch (plan_volume(&facts)) {
 	case PLAN_NEW_VOLUME:
 		if (!is_metadata_behind(op->node) ||
@@ -332,7 +341,7 @@ static bool needs_other_volume(const struct operation *op)
 		return false;
 	struct volume_facts facts = gather_volume_facts(op);
 
-	return plan_volume(&facts) == PLAN_NEW_VOLUME;
+	return can_leave_machine(op->node, &facts);
 }
 
 static enum step_result start_node(struct operation *op)

@@ -3,12 +3,16 @@
  *
  * The launcher reports such a node as stranded. Healing replaces the volume under HEAL-1 and HEAL-2, and:
  *
- * LOST-1  The node has been stranded for control->lost_machine_ms without a break, as seen by this process.
+ * LOST-1  The node has been stranded for control->lost_machine_ms without a break, as seen by this process. A machine
+ *         in maintenance gets four times as long.
  * LOST-2  Each of its partitions has min.insync.replicas, or else all its other replicas, in sync elsewhere.
  * LOST-3  At most one machine, or a fifth of those of all clusters, is missing.
  * LOST-4  The old volume is deleted only when the node serves on the new one, and has all its replicas in sync.
+ * LOST-5  The node keeps the old volume until the new one exists, on a machine with room for it.
+ * LOST-6  That machine has no other quorum node, or for a broker no other replica of its partitions.
  *
- * The record of a node has `machine`, on which it last served, and `strandedVolume`, the number of that old volume.
+ * The record of a node has `machine`, on which it last was, and `strandedVolume`, the number of that old volume. If
+ * the new machine is lost too before LOST-4 holds, all volumes from that number on are old ones.
  */
 #ifndef CONTROL_OPERATIONS_LOST_MACHINE_H
 #define CONTROL_OPERATIONS_LOST_MACHINE_H
@@ -19,8 +23,8 @@
 void lost_machine_update(struct cluster *cluster);
 /* LOST-1 to LOST-3. */
 bool lost_machine_may_replace(const struct node *node);
-/* Whether LOST-3 forbids any replacement. */
-bool lost_machine_are_many(const struct control *control);
+/* For a node that may be replaced: looks for its next place, and says whether LOST-5 and LOST-6 hold. */
+bool lost_machine_reserve_place(struct node *node);
 /* What becomes of a stranded node, as a sentence; ret has CONTROL_WHY_BYTES. */
 void lost_machine_describe(const struct node *node, char *ret);
 

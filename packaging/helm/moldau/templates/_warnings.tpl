@@ -7,7 +7,7 @@ certificates.: [apiSecret, storeSecret]
 control.: [replicas, hostnames, settings, resources, nodeSelector, tolerations, podTemplate]
 store.: [size, spread, resources, podTemplate]
 nodes.: [requestResources, podTemplate, brokerTemplate, quorumTemplate, channelTemplate, podSpec, forceDelete,
-  volumeExpansion]
+  readMachines, volumeExpansion]
 tieredStorage.: [bucket, endpoint, region, prefix, credentialsSecret, webIdentity, podIdentity, instanceProfile,
   caSecret, settings]
 tieredStorage.webIdentity.: [roleArn, stsEndpoint, audience]

@@ -46,3 +46,25 @@ subjects:
   {{- $account = dig "spec" "serviceAccountName" $account (. | default dict) }}
   {{- end }}
   - {kind: ServiceAccount, name: {{ quote $account }}, namespace: {{ .Release.Namespace | quote }}}
+{{- if eq (toString .Values.nodes.readMachines) "true" }}
+{{- $name := print "moldau:" .Release.Namespace ":" .Release.Name }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ quote $name }}
+  {{- include "moldau.metadata" $control | nindent 2 }}
+rules:
+  - apiGroups: [""]
+    resources: [nodes, persistentvolumes]
+    verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ quote $name }}
+  {{- include "moldau.metadata" $control | nindent 2 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ quote $name }}}
+subjects:
+  - {kind: ServiceAccount, name: {{ quote $account }}, namespace: {{ .Release.Namespace | quote }}}
+{{- end }}

@@ -1,0 +1,162 @@
+/*
+ * placeholder.c - finds the next place of a stranded node while its own pod still waits for its machine.
+ *
+ * Only the scheduler knows where there are room and a volume, and it binds a claim only for a pod. So a placeholder, a
+ * pod with the node's needs that only sleeps, asks for the node's next claim (LOST-5 and LOST-6).
+ *
+ *   none --asked--> pending --runs on the claim--> reserved --create_volume()--> removed; the node's pod follows
+ *     ^                |                              |
+ *     `----------------+------- no longer asked ------'     the claim goes once the node is back on its own
+ */
+#include "control/kubernetes/launcher_in.h"
+
+#include <stdio.h>
+
+#include "control/kubernetes/pod_status.h"
+#include "control/store/record.h"
+
+#define UNUSABLE_PLACE_MS 300000	/* for an image to be pulled, or a machine to reboot */
+
+static json_t *find_object(struct launcher *l, const struct node *node, enum kube_kind kind, const char *suffix)
+{
+	char name[MANIFEST_NAME_BYTES];
+
+	return kube_find(&kubernetes_of(l)->objects, kind, manifest_name(node, suffix, name));
+}
+
+static int remove_placeholder(struct launcher *l, const struct node *node, char *why)
+{
+	struct kube_objects *objects = &kubernetes_of(l)->objects;
+	char name[MANIFEST_NAME_BYTES];
+	int err = kube_delete(objects, KUBE_STATEFUL_SET, manifest_name(node, PLACEHOLDER_SUFFIX, name),
+			      KUBE_DEFAULT_GRACE, why);
+
+	if (err != OK)
+		return err;
+	return kube_delete(objects, KUBE_POD, manifest_name(node, PLACEHOLDER_SUFFIX "-0", name), 0, why);
+}
+
+/* The scheduler keeps a pod away only from other pods. A peer without one will return to its machine. */
+static json_t *build_placeholder(struct launcher *l, const struct node *node, uint64_t peers)
+{
+	json_t *names = json_array(), *machines = json_array();
+
+	for (const struct node *other = node->cluster->nodes; other; other = other->next) {
+		if (other->kind != node->kind || !(peers >> other->id & 1))
+			continue;
+		json_array_append_new(names, json_string(other->name));
+		if (!record_get(kubernetes_find_pod(l, other), "spec.nodeName") && node_json_machine(other))
+			json_array_append(machines, node_json_machine(other));
+	}
+	json_t *set = manifest_placeholder(&kubernetes_of(l)->options, node, find_object(l, node, KUBE_STATEFUL_SET, ""),
+					   names, machines);
+
+	json_decref(names);
+	json_decref(machines);
+	return set;
+}
+
+static int run_placeholder(struct launcher *l, struct node *node, uint64_t peers, char *why)
+{
+	struct kube_objects *objects = &kubernetes_of(l)->objects;
+	const json_t *set = find_object(l, node, KUBE_STATEFUL_SET, PLACEHOLDER_SUFFIX);
+	const json_t *pod = find_object(l, node, KUBE_POD, PLACEHOLDER_SUFFIX "-0");
+	int err = kube_ensure(objects, KUBE_STATEFUL_SET, build_placeholder(l, node, peers), why);
+
+	if (err != OK)
+		return err;
+	if (!pod)
+		snprintf(why, CONTROL_WHY_BYTES, "StatefulSet %s has no pod yet; its events say why",
+			 record_text(set, "metadata.name"));
+	else if (kube_is_terminating(pod) || !manifest_is_made_from(pod, set))
+		kube_delete(objects, KUBE_POD, record_text(pod, "metadata.name"), 0, why);
+	else if (!pod_latest_run(pod)[0])
+		pod_describe_wait(pod, why);
+	else
+		return OK;
+	return E_AGAIN;
+}
+
+/* The machine of the new volume may have failed too, or have got a peer. */
+static bool is_place_unusable(struct kubernetes_node *state, const json_t *claim)
+{
+	if (!record_get(claim, "spec.volumeName")) {
+		state->unusable_place_ms = 0;
+		return false;
+	}
+	if (state->unusable_place_ms == 0)
+		state->unusable_place_ms = control_now_ms();
+	return control_now_ms() - state->unusable_place_ms > UNUSABLE_PLACE_MS;
+}
+
+/* Until then, Kubernetes may yet start the node on its next claim. */
+static bool is_planned_on_current_claim(struct launcher *l, const struct node *node)
+{
+	const json_t *set = find_object(l, node, KUBE_STATEFUL_SET, "");
+
+	return set && kubernetes_mounted_volume(node, record_get(set, "spec.template.spec")) == node_get_volume(node);
+}
+
+int kubernetes_reserve_place(struct launcher *l, struct node *node, uint64_t peers, char *why)
+{
+	struct kubernetes_launcher *k = kubernetes_of(l);
+	struct kubernetes_node *state = node->launcher_data;
+	int64_t next = node_get_volume(node) + 1;
+	const json_t *claim = kubernetes_find_claim(l, node, next);
+
+	snprintf(why, CONTROL_WHY_BYTES, "its next claim is being prepared");
+	if (!is_planned_on_current_claim(l, node))
+		return E_AGAIN;
+	state->wants_place = true;
+	if (is_place_unusable(state, claim) || kube_is_terminating(claim)) {
+		if (remove_placeholder(l, node, why) == OK)
+			kubernetes_delete_volume(l, node, next, why);
+		return E_AGAIN;
+	}
+	if (!claim)
+		return kube_ensure(&k->objects, KUBE_CLAIM,
+				   manifest_reserve_claim(manifest_claim(&k->options, node, next)), why);
+	if (!manifest_is_reserved_claim(claim))		/* an interrupted healing has left it */
+		return kube_replace(&k->objects, KUBE_CLAIM, manifest_reserve_claim(json_deep_copy(claim)), why);
+	int err = run_placeholder(l, node, peers, why);
+
+	if (err != OK)
+		return err;
+	state->unusable_place_ms = 0;
+	return record_get(claim, "spec.volumeName") ? OK : E_AGAIN;
+}
+
+int kubernetes_vacate_place(struct launcher *l, struct node *node, char *why)
+{
+	const json_t *pod = find_object(l, node, KUBE_POD, PLACEHOLDER_SUFFIX "-0");
+
+	if (!pod || kubernetes_mounted_volume(node, record_get(pod, "spec")) != node_get_volume(node))
+		return OK;
+	return remove_placeholder(l, node, why);
+}
+
+static bool is_next_claim_unused(struct launcher *l, const struct node *node)
+{
+	const json_t *claim = kubernetes_find_claim(l, node, node_get_volume(node) + 1);
+
+	if (!claim || !kubernetes_pod_holds_volume(l, node) || !is_planned_on_current_claim(l, node))
+		return false;
+	if (manifest_is_reserved_claim(claim))
+		return true;
+	/* Any other that has a volume may have data, and healing may be about to use it while the node is down. */
+	return node->serving && !record_get(claim, "spec.volumeName");
+}
+
+void kubernetes_release_unused_place(struct launcher *l, struct node *node)
+{
+	struct kubernetes_node *state = node->launcher_data;
+	char why[CONTROL_WHY_BYTES];
+
+	if (state->wants_place) {
+		state->wants_place = false;
+		return;
+	}
+	state->unusable_place_ms = 0;
+	if (remove_placeholder(l, node, why) == OK && is_next_claim_unused(l, node))
+		kubernetes_delete_volume(l, node, node_get_volume(node) + 1, why);
+}
