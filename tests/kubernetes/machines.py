@@ -163,6 +163,15 @@ class Machines(threading.Thread):
                      "nodeAffinity": {"required": {"nodeSelectorTerms": [
                          {"matchExpressions": [{"key": key, "operator": "In", "values": [place]}]}]}}}})
 
+    def add_static_volume(self, machine, gib):
+        """Of the class "static", for which nothing provisions further ones."""
+        path = Path(f"volumes/{machine}-{gib}").absolute()
+        path.mkdir(parents=True)
+        self.kube.call("POST", "persistentvolumes", {"metadata": {"name": path.name}, "spec": {
+            "capacity": {"storage": f"{gib}Gi"}, "accessModes": ["ReadWriteOnce"], "storageClassName": "static",
+            "local": {"path": str(path)}, "nodeAffinity": {"required": {"nodeSelectorTerms": [
+                {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [machine]}]}]}}}})
+
     def attach_volumes(self, manifest):
         """The directories by claim, or None while one is missing or attached to another pod."""
         wanted = {v["persistentVolumeClaim"]["claimName"] for v in manifest["spec"]["volumes"]

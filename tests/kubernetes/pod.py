@@ -18,6 +18,7 @@ from kube import HOST, sh
 
 NUMBERS = itertools.count(2)
 BROKEN_IMAGE = "moldau:broken"
+EARLIER_IMAGE = "moldau:earlier"        # of the last release
 # What OpenShift gives a pod that names no user. The image does not know it.
 ASSIGNED_USER = {"runAsUser": 1000660000, "runAsGroup": 0, "fsGroup": 1000660000}
 
@@ -41,7 +42,7 @@ class Pod:
         self.log = Path(f"logs/{self.name}.{number}.log")
         self.process = self.ended = self.previous = self.kill_at = self.reported = self.container_id = None
         self.runs = self.restart_at = self.secrets_read_at = self.probed_at = 0
-        self.is_ready = False
+        self.is_ready, self.end_reason = False, "Error"
         sh(f"ip netns add {self.link} && ip link add name {self.link} type veth peer name eth0 netns {self.link} && "
            f"ip netns exec {self.link} sh -ec 'ip link set lo up; ip link set eth0 up; "
            f"ip address add {self.ip}/32 dev eth0; ip route add default via {HOST} dev eth0 onlink' && "
@@ -115,7 +116,8 @@ class Pod:
             arguments = ["false"]
         mounts = [[str(self.paths[m["name"]]), m["mountPath"], m["mountPath"].startswith("/etc")]
                   for m in self.container["volumeMounts"]]
-        spec = {"root": os.path.abspath("bundle/rootfs"), "mounts": [*mounts, ["/etc/hosts", "/etc/hosts", True]],
+        root = "bundle/earlier" if self.container["image"] == EARLIER_IMAGE else "bundle/rootfs"
+        spec = {"root": os.path.abspath(root), "mounts": [*mounts, ["/etc/hosts", "/etc/hosts", True]],
                 "uid": security["runAsUser"], "gid": security["runAsGroup"], "groups": [security["fsGroup"]],
                 "directory": image["cwd"], "argv": [image["args"][0], *arguments], "env": env}
         with self.log.open("ab") as log:
@@ -136,6 +138,10 @@ class Pod:
             for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split():
                 os.kill(int(child), signo)
 
+    def run_out_of_memory(self):
+        self.end_reason = "OOMKilled"
+        self.signal(signal.SIGKILL)
+
     def terminate(self, grace_s):
         """Whether the container is gone."""
         if self.kill_at is None:
@@ -152,7 +158,7 @@ class Pod:
         if time.monotonic() - self.secrets_read_at > 10:
             self.update_secrets()
         if self.process and not self.is_running() and not self.ended:
-            self.ended = {"terminated": {"exitCode": self.process.returncode, "reason": "Error",
+            self.ended = {"terminated": {"exitCode": self.process.returncode, "reason": self.end_reason,
                                          "containerID": self.container_id}}
             self.restart_at = float("inf") if self.is_job else time.monotonic() + (10 if self.runs > 1 else 0)
         elif not self.is_running() and time.monotonic() >= self.restart_at:
