@@ -181,12 +181,6 @@ void q_multi(struct qclient *q, const struct q_op *v, uint32_t n, q_multi_done *
 	control_crash_point();
 }
 
-/* The launchers give node "broker-2" the address "broker-2". */
-static struct machine *find_by_address(const char *address)
-{
-	return machine_find(address[0] == 'b', (int)strtol(strchr(address, '-') + 1, NULL, 10));
-}
-
 struct quorum_probe {
 	struct machine *machine;
 	struct quorum_status status;
@@ -197,7 +191,7 @@ struct quorum_probe *quorum_probe_open(struct net *net, const char *address)
 	struct quorum_probe *probe = mem_alloc(sizeof *probe);
 
 	(void)net;
-	probe->machine = find_by_address(address);
+	probe->machine = machine_find_by_name(address);
 	return probe;
 }
 
@@ -246,7 +240,7 @@ struct port_probe *port_probe_open(struct net *net, const char *address)
 	struct port_probe *probe = mem_alloc(sizeof *probe);
 
 	(void)net;
-	probe->machine = find_by_address(address);
+	probe->machine = machine_find_by_name(address);
 	return probe;
 }
 

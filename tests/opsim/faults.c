@@ -104,6 +104,8 @@ static bool corrupt_volume(struct machine *m)
 
 	if (!volume->formatted || !may_lose_volume(m) || !kill_process(m))
 		return false;
+	if (random_percent(15))		/* the fault is the machine's, and a new volume does not help */
+		m->crashes_until_ms = w.now_ms + 3 * MINUTE;
 	volume->corrupt = volume->was_corrupt = true;
 	volume->repair_ms = w.now_ms + random_between(SECOND, 40 * SECOND);
 	return true;
@@ -148,20 +150,36 @@ static bool lose_claim_at_stop(struct machine *m)
 	return m->loses_claim_at_stop;
 }
 
-static bool strand_volume(struct machine *m)
+static bool may_lose_host(int host)
 {
-	struct volume *volume = machine_volume(m);
+	int quorum_nodes = 0;
 
-	if (!w.is_kubernetes || !volume->formatted || !may_lose_volume(m))
+	for (struct machine *m = w.machines; m < w.machines + QUORUM_NODES; m++)
+		if (machine_volume(m)->host == host && (!may_lose_volume(m) || ++quorum_nodes > 1))
+			return false;
+	return host > 0 && !hosts_is_lost(host);
+}
+
+static bool lose_host(struct machine *chosen)
+{
+	int host = machine_volume(chosen)->host;
+
+	if (!may_lose_host(host))
 		return false;
-	if (!volume->stranded)
-		volume->stranded_ms = w.now_ms;
-	volume->stranded = true;
-	volume->return_ms = 0;
-	if (random_percent(50))
-		volume->return_ms = w.now_ms + random_between(MINUTE, 2 * w.lost_machine_ms + 2 * MINUTE);
-	volume->repair_ms = w.now_ms + (random_percent(25) ? random_between(10 * SECOND, 10 * MINUTE) : 2 * HOUR);
-	freeze_for(m, 24 * HOUR);
+	uint64_t return_ms = w.now_ms + random_between(10 * SECOND, 2 * w.lost_machine_ms + 3 * MINUTE);
+	uint64_t repair_ms = w.now_ms + (random_percent(25) ? random_between(10 * SECOND, 10 * MINUTE) : 2 * HOUR);
+
+	hosts_lose(host, random_percent(50) ? return_ms : 0);
+	for (struct machine *m = w.machines; m < w.machines + MACHINES; m++) {
+		for (struct volume *volume = m->volumes; volume <= m->volumes + m->last_made; volume++) {
+			if (volume->host != host)
+				continue;
+			volume->stranded = true;
+			volume->repair_ms = repair_ms;
+		}
+		if (m->pod.host == host)
+			freeze_for(m, 24 * HOUR);
+	}
 	return true;
 }
 
@@ -248,7 +266,7 @@ static const struct fault {
 	{ "volume corrupted", corrupt_volume, C_VOLUME_CORRUPT, true },
 	{ "bad disk", spoil_disk, C_BAD_DISK, false },
 	{ "claims deleted", delete_claims, C_CLAIM_DELETED, false },
-	{ "machine lost with its volume", strand_volume, C_STRANDED, true },
+	{ "machine lost with its volume", lose_host, C_STRANDED, true },
 	{ "outage of the launcher", fail_launcher, C_LAUNCHER_OUTAGE, false },
 	{ "full store", fill_store, C_STORE_FULL, false },
 	{ "replication stalls", throttle_replication, C_THROTTLE, false },
@@ -293,7 +311,7 @@ static void step_volume(const struct machine *m, struct volume *volume)
 /* Its pod may be gone, and its node may have another volume by now. */
 static void bring_back_machine(struct machine *m, struct volume *volume)
 {
-	if (!volume->stranded || !volume->return_ms || w.now_ms < volume->return_ms)
+	if (!volume->stranded || hosts_is_lost(volume->host))
 		return;
 	note("the lost machine of %s returns", m->name);
 	count(C_MACHINE_RETURNS);
@@ -301,9 +319,13 @@ static void bring_back_machine(struct machine *m, struct volume *volume)
 	volume->repair_ms = volume->corrupt ? w.now_ms : 0;
 	if (volume != machine_volume(m))
 		return;
+	w.disturbed_ms = w.now_ms;
+	if (random_percent(30)) {	/* only its network was down */
+		m->process.recovery_ms = w.now_ms;
+		return;
+	}
 	m->table_volume = 0;
 	kill_process(m);
-	w.disturbed_ms = w.now_ms;
 }
 
 void faults_step(void)

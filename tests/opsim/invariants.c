@@ -133,6 +133,20 @@ void check_give_up(struct machine *m, int number)
 	}
 }
 
+static void check_copies_in_sync(const struct machine *m)
+{
+	for (int index = 0; index < PARTITIONS_MAX && m->is_broker && !is_excused(); index++) {
+		const struct meta_part *part = metadata_partition(index);
+
+		if (!part || !meta_ids_has(&part->replicas, m->id))
+			continue;
+		int others = part->isr.n - meta_ids_has(&part->isr, m->id);
+
+		if (others < part->min_isr && others < part->replicas.n - 1)
+			violate("MIN-ISR", "%s leaves its volume while partition %d has %d in sync", m->name, index, others);
+	}
+}
+
 /* A machine that is gone may return, so its volume counts as a copy like any other. */
 static void check_lost_machine(struct machine *m, int number)
 {
@@ -140,25 +154,36 @@ static void check_lost_machine(struct machine *m, int number)
 	bool is_stranded = volume->stranded;
 
 	count(C_MACHINE_REPLACED);
-	if (w.now_ms - volume->stranded_ms < w.lost_machine_ms)
-		violate("BLAME", "the machine of %s is replaced while it may be rebooting", m->name);
+	hosts_check_move(m, number);
+	check_copies_in_sync(m);
+	volume->is_left = true;
 	volume->stranded = false;
 	check_give_up(m, number);
 	volume->stranded = is_stranded;
 }
 
+/* A store that is behind takes a new volume for one that has served. The Kubernetes launcher has reset that by now. */
+static bool is_known_as_new(const struct machine *m)
+{
+	if (w.is_kubernetes || !w.cluster)
+		return false;
+	return !node_get_volume_served(cluster_find_node(w.cluster, m->is_broker ? NODE_BROKER : NODE_QUORUM, m->id));
+}
+
 void check_replacement(struct machine *m, int number)
 {
 	const struct volume *volume = &m->volumes[number];
-	bool has_just_returned = volume->return_ms && w.now_ms - volume->return_ms < 6 * SECOND;
+	bool is_faulty = volume->was_corrupt || volume->disk != META_DISK_OK;
 
-	if (!volume->formatted || volume->terminating)
+	if (number > 0 && !m->is_broker && !quorum_works() && !is_excused())
+		violate("LAST-COPY", "%s gets an empty volume while the quorum has no majority", m->name);
+	if (!volume->serial || volume->terminating)
 		return;
-	if (volume->stranded || has_just_returned) {
+	if (hosts_was_just_away(volume->host) && (!is_faulty || volume[1].is_reserved)) {
 		check_lost_machine(m, number);
 		return;
 	}
-	if (!volume->was_corrupt && volume->disk == META_DISK_OK)
+	if (!is_faulty && (volume->formatted || is_known_as_new(m)))
 		violate("BLAME", "the good volume of %s is set aside", m->name);
 	check_give_up(m, number);
 }
@@ -189,6 +214,30 @@ void check_lost_state(const struct control *control)
 		violate("LAST-COPY", "an empty control plane would start afresh beside a cluster");
 }
 
+/* m has a bad change, or is NULL. The operation's own timeout would end that only after an hour. */
+static void check_trial_ends(const struct machine *m)
+{
+	static const struct operation *watched;
+	static uint64_t since_ms;
+	static int late_ticks;
+	const struct operation *op = m && w.cluster ? update_find_running(w.cluster) : NULL;
+
+	if (!op || op != watched || op->blocked_ms || operation_is_rolling_back(op) ||
+	    strcmp(operation_get_trial(op), m->name) != 0 || !(w.is_kubernetes && api_server_is_watched())) {
+		watched = op;
+		since_ms = w.now_ms;
+		late_ticks = 0;
+		return;
+	}
+	if (machine_works(m))
+		since_ms = w.now_ms;
+	bool has_restarted = m->pod.ran_out_of_memory && m->pod.run > 1 && !m->pod.deleting && !op->is_resumed &&
+			     op->type == &operation_update_pod_template;
+
+	if ((has_restarted || w.now_ms - since_ms > w.trial_timeout_ms + MINUTE) && ++late_ticks > 15)
+		violate("PROMPT", "%s has failed with a change, and that is not undone", m->name);
+}
+
 /* What Kubernetes would start next counts too. */
 static void check_cost_of_bad_changes(void)
 {
@@ -206,6 +255,7 @@ static void check_cost_of_bad_changes(void)
 				fault, first->name);
 		first = m;
 	}
+	check_trial_ends(first);
 }
 
 /* ---- settings ---- */
@@ -398,6 +448,8 @@ void check_after_tick(uint64_t elapsed_ms)
 		return;
 	check_settings();
 	check_cost_of_bad_changes();
+	for (struct machine *m = w.machines; m < w.machines + MACHINES; m++)
+		hosts_check_return(m, elapsed_ms);
 	for (struct machine *m = machine_find(true, 1); m < w.machines + MACHINES; m++) {
 		check_promptness(m, elapsed_ms);
 		check_cut_off_broker(m, elapsed_ms);
@@ -422,6 +474,11 @@ static bool runs_with_described_settings(const struct machine *m, const struct n
 	const char *name;
 	bool same = true;
 
+	if (w.is_kubernetes) {		/* a pod listens on any address */
+		json_object_del(settings, m->is_broker ? "listeners" : "listen");
+		json_object_del(settings, m->is_broker ? "metrics.listeners" : "zookeeper-listen");
+		json_object_del(settings, "zookeeper-tls-listen");
+	}
 	json_object_foreach(settings, name, value) {
 		const struct conf_def *def = conf_def(str_of(name));
 
@@ -434,11 +491,27 @@ static bool runs_with_described_settings(const struct machine *m, const struct n
 	return same;
 }
 
+/* A volume that was set aside for a fault stays, and so does that of a lost machine while it may be needed. */
+static bool has_orphan(const struct machine *m)
+{
+	for (int i = 1; i <= m->last_made && w.is_kubernetes; i++) {
+		const struct volume *volume = &m->volumes[i];
+
+		if (i > m->volume && volume->serial && (!m->template || volume->is_reserved || !volume->host))
+			return true;
+		if (i < m->volume && volume->is_left && !(m->is_broker && has_offline_partition(m)))
+			return true;
+	}
+	return m->placeholder.uid != 0;
+}
+
 static const char *find_machine_difference(struct machine *m)
 {
 	const struct node *node = w.cluster ? cluster_find_node(w.cluster, m->is_broker ? NODE_BROKER : NODE_QUORUM,
 								m->id) : NULL;
 
+	if (has_orphan(m))
+		return "has a claim or a placeholder that nothing needs";
 	if (!node)
 		return m->process.state != PROCESS_NONE || machine_volume(m)->serial ? "is left behind" : NULL;
 	if (!machine_works(m))
@@ -474,6 +547,8 @@ static const char *find_state_difference(void)
 		return message;
 	if (w.is_kubernetes && volumes_find_difference())
 		return volumes_find_difference();
+	if (w.is_kubernetes && hosts_find_difference())
+		return hosts_find_difference();
 	return w.fills_volumes ? storage_find_difference() : NULL;
 }
 

@@ -1,9 +1,11 @@
 /* machines.c - processes, the quorum's majority, and what Kubernetes does with pods and claims by itself. */
 #include <stdio.h>
 
+#include "control/cluster.h"
 #include "world.h"
 
 #define CRASH_AFTER_MS 3000		/* with CRASHES_LATER */
+#define OUT_OF_MEMORY_AFTER_MS 12000
 
 void machines_open(void)
 {
@@ -19,6 +21,39 @@ void machines_open(void)
 struct machine *machine_find(bool is_broker, int id)
 {
 	return &w.machines[(is_broker ? QUORUM_NODES : 0) + id - 1];
+}
+
+struct machine *machine_find_by_name(const char *text)
+{
+	struct machine *m = w.machines;
+
+	while (!strstr(text, m->name))
+		m++;
+	return m;
+}
+
+struct machine *machine_of(const struct node *node)
+{
+	return machine_find(node->kind == NODE_BROKER, node->id);
+}
+
+void machine_make_volume(struct machine *m, int number, int64_t gib)
+{
+	if (number >= VOLUMES_MAX - 1)
+		violate("ENDS", "%s gets one new volume after another", m->name);
+	note("%s gets volume %d", m->name, number);
+	m->volumes[number] = (struct volume){ .serial = ++w.serials, .asked_gib = gib, .device_gib = gib,
+					      .mounted_gib = gib };
+	if (number > m->last_made)
+		m->last_made = number;
+}
+
+void machine_note_stop(struct machine *m, bool force)
+{
+	if (m->process.state != PROCESS_NONE && !m->process.stop_asked)
+		check_stop(m);
+	m->process.stop_asked = true;
+	m->process.kill_asked |= force;
 }
 
 struct volume *machine_volume(struct machine *m)
@@ -79,6 +114,7 @@ void process_start(struct machine *m, json_t *settings, int volume)
 	m->process = (struct process){
 		.state = PROCESS_STARTING, .started_ms = w.now_ms, .due_ms = w.now_ms + random_between(100, 700),
 		.volume = volume, .old_release = w.old_image && w.is_kubernetes,
+		.has_too_little_memory = policies_runs_out_of_memory(settings),
 	};
 	if (m->restart_mends_links)
 		m->links_broken_until_ms = 0;
@@ -105,7 +141,7 @@ void process_end(struct machine *m, bool failed)
 	m->process.state = PROCESS_NONE;
 	m->process.frozen = m->process.cut_off = false;
 	m->process.failed = m->pod.failed = failed;
-	m->pod.running = m->pod.ready = false;
+	m->pod.running = m->pod.ready = m->pod.ran_out_of_memory = false;
 	if (!m->pod.deleting)
 		m->pod.due_ms = w.now_ms + (m->pod.run > 2 ? 10 * SECOND : SECOND);
 	if (failed)
@@ -132,6 +168,14 @@ static void join_quorum(struct machine *m)
 	}
 }
 
+static void run_out_of_memory(struct machine *m)
+{
+	process_end(m, false);
+	count(C_OUT_OF_MEMORY);
+	m->pod.ran_out_of_memory = true;
+	w.disturbed_ms = w.now_ms;
+}
+
 static void step_process(struct machine *m)
 {
 	struct process *p = &m->process;
@@ -145,12 +189,15 @@ static void step_process(struct machine *m)
 		if (w.now_ms - p->started_ms > CRASH_AFTER_MS &&
 		    machine_has_setting(m, "num.partitions", CRASHES_LATER))
 			process_end(m, true);
+		else if (w.now_ms - p->started_ms > OUT_OF_MEMORY_AFTER_MS && p->has_too_little_memory)
+			run_out_of_memory(m);
 	} else if (w.now_ms < p->due_ms) {
 		return;
 	} else if (p->state == PROCESS_STOPPING) {
 		process_end(m, false);
 		m->stopped_cleanly = true;
-	} else if (volume->corrupt || !volume->serial || policies_crashes(p->settings)) {
+	} else if (volume->corrupt || !volume->serial || w.now_ms < m->crashes_until_ms ||
+		   policies_crashes(p->settings)) {
 		process_end(m, true);
 	} else {
 		p->state = PROCESS_RUNNING;
@@ -166,6 +213,7 @@ void pod_delete(struct machine *m, uint64_t grace_ms)
 		return;
 	note("the pod of %s is deleted", m->name);
 	m->pod.deleting = true;
+	m->pod.grace_s = (int)(grace_ms / SECOND);
 	m->pod.due_ms = w.now_ms + grace_ms;
 }
 
@@ -181,7 +229,7 @@ static bool can_start_container(struct machine *m)
 {
 	const struct volume *volume = &m->volumes[m->pod.volume];
 
-	return volume->serial && (m->pod.run > 0 || !volume->terminating) && !machine_is_down(m) &&
+	return m->pod.host && volume->serial && (m->pod.run > 0 || !volume->terminating) && !machine_is_down(m) &&
 	       !policies_never_starts(m->pod.settings);
 }
 
@@ -191,12 +239,11 @@ static void step_pod(struct machine *m)
 
 	if (!pod->uid && m->replicas > 0 && policies_admit_pod()) {
 		*pod = (struct pod){ .uid = ++w.serials, .settings = m->template, .volume = m->volume,
-				     .due_ms = w.now_ms + random_between(100, 1500) };
+				     .manifest = m->manifest, .due_ms = w.now_ms + random_between(100, 1500) };
 		note("%s gets a pod", m->name);
-		pod->unplaced = true;
 		w.result->counters[C_BAD_REVISION] += policies_find_bad_change(pod->settings) != NULL;
 	}
-	pod->unplaced &= m->volumes[pod->volume].stranded || policies_is_unschedulable(pod->settings);
+	hosts_step(m);
 	if (m->replicas == 0)
 		pod_delete(m, MINUTE);
 	if (pod->deleting && (pod->run == 0 || !machine_is_down(m))) {
@@ -212,12 +259,11 @@ static void step_pod(struct machine *m)
 
 static void step_claims(struct machine *m)
 {
-	struct kubernetes_view view = { .pod = m->pod };
-
-	for (int i = 1; i < VOLUMES_MAX && i <= m->last_made + 1; i++) {
+	for (int i = 1; i <= m->last_made; i++) {
 		struct volume *volume = &m->volumes[i];
 		bool is_held = m->pod.run > 0 && m->pod.volume == i;
 
+		volume->is_left &= !(is_held && m->volume == i && m->pod.ready);
 		volume->is_exposed &= !is_held || m->pod.deleting || m->replicas == 0;
 		if (volume->terminating && !is_held && !volume->has_finalizer) {
 			if (volume->is_exposed)
@@ -225,15 +271,7 @@ static void step_claims(struct machine *m)
 			note("volume %d of %s is deleted", i, m->name);
 			*volume = (struct volume){ 0 };
 		}
-		view.claims |= (uint64_t)(volume->serial != 0) << i;
-		view.terminating_claims |= (uint64_t)volume->terminating << i;
-		view.finalizers |= (uint64_t)volume->has_finalizer << i;
 	}
-	bool is_late = w.now_ms - w.changed_ms < SECOND && w.lag_max_ms > SECOND && w.has_control &&
-		       random_percent(60);
-
-	if (w.now_ms >= w.launcher_outage_until_ms && !is_late)
-		m->view = view;
 }
 
 void machines_step(void)

@@ -133,13 +133,17 @@ void operator_make_cluster_old(void)
 
 	count(C_OLD_RELEASE);
 	json_object_del(record, "hasConfigurationLayer");
-	for (size_t i = 0; i < json_array_size(record_get(record, "nodes")); i++)
+	for (size_t i = 0; i < json_array_size(record_get(record, "nodes")); i++) {
 		json_object_del(json_array_get(record_get(record, "nodes"), i), "ignoresConfigurationLayer");
+		json_object_del(json_array_get(record_get(record, "nodes"), i), "servedPod");
+	}
 	metadata_set_broker_settings(META_CONFIGURATION, NULL, 0);
 	metadata_set_broker_settings("copies", NULL, 0);
 	metadata_set_broker_settings("default", kv, retention && random_percent(75));
 	for (struct machine *m = machine_find(true, 1); m < w.machines + MACHINES && m->volume; m++) {
 		json_object_del(m->process.settings, "log.retention.ms");
+		if (w.is_kubernetes)
+			objects_remove_setting(m, "log.retention.ms");
 		process_configure(m, m->process.settings);
 		m->process.old_release = true;
 		m->registered_start_ms = 0;	/* so that it registers as such */
@@ -274,8 +278,9 @@ static bool rescue_retained_volume(struct machine *m)
 		return false;
 	note("operator: binds the volume of %s to its next claim", m->name);
 	count(C_CLAIM_RESCUED);
+	machine_make_volume(m, m->volume + 1, 0);
 	volume[1] = volume[0];
-	volume[1].terminating = volume[1].has_finalizer = false;
+	volume[1].terminating = volume[1].has_finalizer = volume[1].is_reserved = false;
 	volume[0] = (struct volume){ 0 };
 	return true;
 }
@@ -304,6 +309,15 @@ static bool repeat_upgrade(const struct machine *m)
 	return update("/software", json_object());
 }
 
+/* Nor does such a store know that a template with which a broker serves for a while was still being tried. */
+static bool correct_template(const struct machine *m)
+{
+	if (!m->has_lost_change || !policies_runs_out_of_memory(m->template) || update_find_running(w.cluster))
+		return false;
+	policies_correct_template();
+	return true;
+}
+
 bool operator_repair(void)
 {
 	bool is_overdue = w.now_ms - w.changed_ms > MINUTE || (w.now_ms - w.calm_ms > 3 * MINUTE && random_percent(1));
@@ -314,7 +328,7 @@ bool operator_repair(void)
 		return true;
 	for (struct machine *m = w.machines; m < w.machines + MACHINES && is_overdue; m++)
 		if (kill_frozen_container(m) || give_up_kept_volume(m) || rescue_retained_volume(m) ||
-		    repeat_upgrade(m))
+		    repeat_upgrade(m) || correct_template(m))
 			return true;
 	const json_t *properties = record_get(w.cluster->record, "spec.serverProperties");
 	const char *partitions = json_string_value(json_object_get(properties, "num.partitions"));

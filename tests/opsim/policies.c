@@ -15,12 +15,12 @@
 #define DRAIN_PATIENCE_MS MINUTE
 #define SILENT_REFUSAL_MAX_MS (10 * SECOND)
 
-/* The remainder of a template's or an image's number. The last cannot be scheduled, or cannot be pulled. */
-enum quality { WORKS, WORKS_TOO, CRASHES, NEVER_STARTS, QUALITIES };
+/* The remainder of a template's or an image's number. One that never starts cannot be scheduled or pulled. */
+enum quality { WORKS, WORKS_TOO, CRASHES, NEVER_STARTS, STARVES_BROKERS, QUALITIES };
 
 static struct {
 	struct rng rng;
-	bool drains, has_admission;
+	bool drains, cordons, has_admission;
 	int min_available[2];		/* by is_broker */
 	struct machine *drained;	/* whose pod the third party keeps trying to evict, or NULL */
 	uint64_t drain_end_ms, next_event_ms, refusal_end_ms, unreported_ms;
@@ -32,6 +32,7 @@ void policies_open(uint64_t seed)
 {
 	rng_init(&policies.rng, ~seed);
 	policies.drains = w.is_kubernetes && rng_below(&policies.rng, 4) > 0;
+	policies.cordons = !w.has_backup && rng_below(&policies.rng, 3) == 0;
 	policies.has_admission = w.is_kubernetes && rng_below(&policies.rng, 2) > 0;
 }
 
@@ -70,15 +71,16 @@ static void probe_pod(struct machine *m)
 		note("the pod of %s is %s", m->name, pod->ready ? "ready" : "not ready");
 }
 
-void policies_set_budget(bool is_broker, int min_available, bool knows_all_nodes)
+void policies_set_budget(bool is_broker, int min_available)
 {
-	if (w.now_ms < w.launcher_outage_until_ms)
-		return;
 	if (policies.min_available[is_broker] != min_available)
 		note("the budget of the %s asks for %d", is_broker ? "brokers" : "quorum", min_available);
 	policies.min_available[is_broker] = min_available;
-	if (is_broker && knows_all_nodes)
-		policies.budget_ms = w.now_ms;
+}
+
+void policies_note_budgets_tended(void)
+{
+	policies.budget_ms = w.now_ms;
 }
 
 /* As the API server decides it, on its own view and in one step with the deletion. */
@@ -122,6 +124,9 @@ static void step_drain(struct machine *m)
 	if (!is_budget_blind())
 		check_planned_stop(m);
 	pod_delete(m, MINUTE);
+	m->pod.evicted = true;
+	if (policies.cordons && rng_below(&policies.rng, 5) == 0)
+		hosts_cordon(m->pod.host);
 	policies.drained = NULL;
 }
 
@@ -137,7 +142,8 @@ static void begin_event(void)
 	} else if (kind == 1 && policies.has_admission) {
 		note("operator: changes the pod template");
 		count(C_TEMPLATE_CHANGE);
-		policies.template = (policies.template / QUALITIES + 1) * QUALITIES + (int)rng_below(&policies.rng, 4);
+		policies.template = (policies.template / QUALITIES + 1) * QUALITIES +
+				    (int)rng_below(&policies.rng, QUALITIES);
 		if (w.has_backup)	/* its cluster is still to be created, so no revision has served */
 			policies.template -= policies.template % QUALITIES;
 		if (rng_below(&policies.rng, 2) == 0)
@@ -156,13 +162,12 @@ bool policies_admit_pod(void)
 	return !w.faults_on || w.now_ms >= policies.refusal_end_ms;
 }
 
-const char *policies_find_refusal(struct launcher *l, const struct cluster *cluster)
+static bool is_pod_refused(void)
 {
-	(void)l, (void)cluster;
 	for (const struct machine *m = w.machines; m < w.machines + MACHINES; m++)
 		if (m->replicas > 0 && !m->pod.uid && !policies_admit_pod())
-			return "exceeded quota";
-	return NULL;
+			return true;
+	return false;
 }
 
 static bool is_refusal_listed(void)
@@ -172,7 +177,7 @@ static bool is_refusal_listed(void)
 
 static void check_refusal_is_listed(uint64_t elapsed_ms)
 {
-	bool is_due = policies_find_refusal(NULL, NULL) && w.cluster && cluster_is_in_state(w.cluster, "ACTIVE") &&
+	bool is_due = is_pod_refused() && w.cluster && cluster_is_in_state(w.cluster, "ACTIVE") &&
 		      quorum_works();
 
 	w.result->counters[C_POD_REFUSED] |= is_refusal_listed();
@@ -200,6 +205,14 @@ const char *policies_image(void)
 void policies_correct_image(void)
 {
 	policies.image -= policies.image % QUALITIES;
+	(void)policies_image();		/* the launcher has that text */
+}
+
+void policies_correct_template(void)
+{
+	note("operator: corrects the pod template");
+	policies.template = (policies.template / QUALITIES + 1) * QUALITIES;
+	control_crash(SECOND);
 }
 
 bool policies_is_bad_image(const char *image)
@@ -231,6 +244,11 @@ bool policies_crashes(const json_t *settings)
 	return has_quality(settings, CRASHES) || (partitions && strcmp(partitions, CRASHES_AT_START) == 0);
 }
 
+bool policies_runs_out_of_memory(const json_t *settings)
+{
+	return json_object_get(settings, "node.id") && has_quality(settings, STARVES_BROKERS);
+}
+
 const char *policies_find_bad_change(const json_t *settings)
 {
 	const char *partitions = json_string_value(json_object_get(settings, "num.partitions"));
@@ -239,6 +257,8 @@ const char *policies_find_bad_change(const json_t *settings)
 		return "never starts";
 	if (policies_crashes(settings))
 		return "crashes";
+	if (policies_runs_out_of_memory(settings))
+		return "runs out of memory";
 	return partitions && strcmp(partitions, NEVER_REGISTERS) == 0 ? "never registers" : NULL;
 }
 

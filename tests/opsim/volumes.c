@@ -27,41 +27,17 @@ void volumes_open(void)
 	driver.refused_broker = random_percent(20) ? (int)random_between(1, 3) : 0;
 }
 
-static struct volume *find_claim(const struct node *node)
+bool volumes_ask(const struct machine *m, struct volume *volume, int64_t gib)
 {
-	struct machine *m = machine_find(true, node->id);
-	struct volume *volume = &m->volumes[record_int(node->record, "volume")];
-
-	return volume->serial && !volume->terminating ? volume : NULL;
-}
-
-int64_t volumes_get_gib(struct launcher *l, const struct node *node)
-{
-	(void)l;
-	return find_claim(node) ? find_claim(node)->mounted_gib : 0;
-}
-
-int volumes_ask(struct launcher *l, struct node *node, char *why)
-{
-	int64_t gib = spec_get_volume_size(cluster_get_spec(node->cluster));
-	struct volume *volume = find_claim(node);
-
-	if (!volume || volume->mounted_gib >= gib)
-		return OK;
-	snprintf(why, CONTROL_WHY_BYTES, "the claim is being expanded");
-	if (w.now_ms < w.launcher_outage_until_ms || volume->asked_gib >= gib)
-		return E_AGAIN;
-	if (w.faults_on && (node->id == driver.refused_broker || random_percent(3))) {
-		snprintf(why, CONTROL_WHY_BYTES, "the quota is exceeded");
-		return E_IO;
-	}
-	note("the claim of %s asks for %lld GiB", node->name, (long long)gib);
+	if (!volume->host || (w.faults_on && (m->id == driver.refused_broker || random_percent(3))))
+		return false;
+	note("the claim of %s asks for %lld GiB", m->name, (long long)gib);
 	if (volume->asked_gib == volume->device_gib)
 		volume->modification_due_ms = w.now_ms + random_between(0, driver.delay_max_ms);
 	volume->asked_gib = gib;
-	if (l->expands_offline)		/* the restarts of that update stand for the rest */
+	if (w.expands_offline)		/* the restarts of that update stand for the rest */
 		volume->device_gib = volume->mounted_gib = gib;
-	return l->expands_offline ? OK : E_AGAIN;
+	return true;
 }
 
 static void step_volume(struct machine *m)

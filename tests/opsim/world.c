@@ -20,7 +20,7 @@
 #include "control/tiered_storage.h"
 #include "os/log_os.h"
 
-#define TIMERS_MAX 8
+#define TIMERS_MAX 16
 #define TICK_MIN_MS 100
 #define TICK_WATCHFUL_MS 250		/* the monitor takes a longer gap for a stall of its own */
 #define TICK_MAX_MS (5 * MINUTE)
@@ -151,6 +151,19 @@ static void fire_timers(void)
 
 /* ---- the control plane's process ---- */
 
+static struct launcher *open_launcher(struct loop *loop)
+{
+	if (!w.is_kubernetes)
+		return model_launcher_open();
+	struct launcher *launcher = kubernetes_open(loop);
+
+	while (!api_server_is_watched()) {
+		fire_timers();
+		api_server_step();
+	}
+	return launcher;
+}
+
 static void start_control(void)
 {
 	static const struct loop_calls calls = { .timer_set = timer_set, .timer_stop = timer_stop };
@@ -158,10 +171,11 @@ static void start_control(void)
 
 	note("the control plane starts");
 	control = mem_alloc(sizeof *control);
-	*control = (struct control){ .loop = &loop, .store = model_store_open(), .launcher = model_launcher_open(),
+	*control = (struct control){ .loop = &loop, .store = model_store_open(),
 				     .region = "us-east-1", .account_id = "000000000000",
 				     .balancing_lasting_ms = 3 * SECOND, .brokers_max = BROKERS_MAX,
 				     .trial_timeout_ms = w.trial_timeout_ms, .lost_machine_ms = w.lost_machine_ms };
+	control->launcher = open_launcher(&loop);
 	control->trial_serving_ms = TRIAL_SERVING_MS;
 	control->balancing_day_ms = w.has_pattern ? PATTERN_DAY_MS : SHORT_DAY_MS;
 	if (w.published_ports)
@@ -189,6 +203,7 @@ void control_crash(uint64_t down_ms)
 	count(C_CONTROL_CRASH);
 	memset(timers, 0, sizeof timers);
 	clients_reset();
+	api_server_forget_client();
 	if (!model_store_is_settled())
 		check_forget_restarts();
 	model_store_crash();
@@ -243,6 +258,8 @@ static void step_control(void)
 	if (model_store_step())
 		reconciler_wake(control);
 	clients_step();
+	if (w.is_kubernetes)
+		api_server_step();
 	fire_timers();
 	w.cluster = control->clusters;
 }
@@ -261,7 +278,7 @@ static uint64_t choose_tick_ms(void)
 		tick_ms = TICK_WATCHFUL_MS;
 	for (int i = 0; i < TIMERS_MAX; i++)	/* the freeze detector distrusts a timer that is late */
 		if (timers[i].timer && timers[i].timer != &control->reconcile_timer &&
-		    timers[i].due_ms < w.now_ms + tick_ms)
+		    !kubernetes_has_timer(timers[i].timer) && timers[i].due_ms < w.now_ms + tick_ms)
 			tick_ms = timers[i].due_ms > w.now_ms ? timers[i].due_ms - w.now_ms : 0;
 	return tick_ms < TICK_MIN_MS ? TICK_MIN_MS : tick_ms > TICK_MAX_MS ? TICK_MAX_MS : tick_ms;
 }
@@ -362,6 +379,7 @@ void world_run(uint64_t seed, struct result *result)
 	w.has_backup = seed % 12 == 11 && !w.old_image;
 	w.trial_timeout_ms = seed % 4 == 0 ? MINUTE : 10 * MINUTE;
 	w.lost_machine_ms = seed % 11 < 7 ? 20 * SECOND : 15 * MINUTE;
+	w.has_store_pods = seed % 13 < 3;
 	w.fills_volumes = seed % 3 == 1;
 	w.expands_offline = seed % 12 == 1;
 	result->counters[C_KUBERNETES] = w.is_kubernetes;
@@ -371,8 +389,10 @@ void world_run(uint64_t seed, struct result *result)
 	traffic_open(seed);
 	policies_open(seed);
 	machines_open();
-	if (w.is_kubernetes)
+	if (w.is_kubernetes) {
 		volumes_open();
+		hosts_open();
+	}
 	if (w.fills_volumes)
 		storage_open();
 	metadata_open();

@@ -1,8 +1,9 @@
 /*
  * world.h - the simulator of the control plane's operations (docs/internals/simulator.md).
  *
- * The API's handlers, the reconciler with all operations, the monitor and the controller are the production objects.
- * Machines, volumes, both launchers, the store and the connections to a cluster are the models declared here.
+ * The API's handlers, the reconciler with all operations, the monitor, the controller and the Kubernetes launcher are
+ * the production objects. Machines, volumes, Kubernetes, the local launcher, the store and the connections to a cluster
+ * are the models declared here.
  */
 #ifndef OPSIM_WORLD_H
 #define OPSIM_WORLD_H
@@ -60,6 +61,9 @@
 	X(C_TEMPLATE_CHANGE, "changes of the pod template") X(C_BAD_REVISION, "pods with a bad revision") \
 	X(C_TEMPLATE_UNDONE, "templates undone") X(C_MACHINE_REPLACED, "lost machines replaced") \
 	X(C_MACHINE_RETURNS, "lost machines that return") X(C_OLD_CLAIM_DELETED, "their claims deleted when filled") \
+	X(C_CORDON, "machines cordoned") X(C_NODE_DELETED, "pods of deleted Nodes") \
+	X(C_PLACE_RELEASED, "next claims not needed") X(C_ONE_MACHINE, "seeds that end on one machine") \
+	X(C_OUT_OF_MEMORY, "brokers out of memory") X(C_STORE_POD_REMOVED, "pods of the store removed") \
 	X(C_GROWTH, "volumes grown by auto-scaling") X(C_GROWTH_BESIDE, "operations beside those") \
 	X(C_AT_MAXIMUM, "seeds that end at the maximum") X(C_NO_ROOM, "seeds that end without room") \
 	X(C_BALANCE_LEADER, "leaderships moved for load") X(C_BALANCE_COPY, "replicas moved for load") \
@@ -90,8 +94,10 @@ struct volume {
 	bool terminating;		/* its claim was deleted, and goes when no pod uses it */
 	bool has_finalizer;		/* the control plane's, which keeps it without a pod */
 	bool is_exposed;		/* the control plane has ended its pod while its claim was not deleted */
-	bool stranded;			/* on a machine that is gone, since stranded_ms */
-	uint64_t stranded_ms, return_ms;	/* return_ms 0: it never returns */
+	int host;			/* kubernetes/hosts.c; 0: its claim is not bound */
+	bool stranded;			/* that host is lost */
+	bool is_reserved;		/* its claim was made for a placeholder */
+	bool is_left;			/* its node has moved away from its host */
 	enum meta_disk disk;
 	uint64_t repair_ms;		/* when the operator repairs it, or deletes its claim if it is stranded */
 	int64_t asked_gib, device_gib, mounted_gib;	/* volumes.c: of the claim, the device and its file system */
@@ -107,7 +113,7 @@ struct process {
 	json_t *settings;
 	struct conf *conf;
 	int volume;
-	bool old_release, frozen, cut_off, failed;
+	bool old_release, frozen, cut_off, failed, has_too_little_memory;
 	bool stop_asked, kill_asked;	/* by the control plane */
 	bool awaits_budget;		/* that stop is planned, and may yet be refused */
 	uint64_t silent_ms, recovery_ms;	/* since when it is frozen; until when that or a cut lasts */
@@ -118,14 +124,12 @@ struct pod {
 	json_t *settings;
 	int volume, run;
 	bool running, failed, deleting, ready;
-	bool unplaced;			/* the scheduler finds no machine for it */
+	bool evicted, ran_out_of_memory;
+	json_t *manifest;		/* the template from which it was made */
+	int host;			/* 0: the scheduler has found none */
+	int grace_s;
 	uint64_t probed_ms;
 	uint64_t due_ms;		/* of the next start of its container, or of the end of its grace period */
-};
-
-struct kubernetes_view {		/* what the launcher's caches show */
-	struct pod pod;
-	uint64_t claims, terminating_claims, finalizers;	/* a bit for each volume */
 };
 
 struct machine {
@@ -137,6 +141,7 @@ struct machine {
 	int volume;			/* at its path, or in the template of its StatefulSet */
 	int last_made;			/* the highest number of a claim that was ever made */
 	uint64_t down_until_ms;
+	uint64_t crashes_until_ms;	/* at each start, on any volume */
 	int kills_left;
 	bool loses_claim_at_stop;
 	uint64_t links_broken_until_ms;	/* to all other brokers, but not to the quorum or the control plane */
@@ -150,10 +155,10 @@ struct machine {
 	/* Kubernetes. */
 	json_t *template;		/* NULL: there is no StatefulSet */
 	int replicas;
-	struct pod pod;
-	struct kubernetes_view view;
+	json_t *manifest, *placeholder_manifest;	/* the templates in the API's form; may be NULL */
+	struct pod pod, placeholder;
 	/* invariants.c */
-	uint64_t unattended_ms, needed_ms, cut_off_ms;
+	uint64_t unattended_ms, needed_ms, cut_off_ms, shut_out_ms;
 	uint64_t links_restart_ms;	/* when it was last stopped for being cut off; 0: that may be forgotten */
 	const json_t *earlier_settings[3];	/* from before the store was restored; they stay until a restart */
 	bool has_lost_change;		/* a bad one, of which the restored store knows nothing */
@@ -163,6 +168,9 @@ struct machine {
 struct cluster;
 struct control;
 struct launcher;
+struct loop;
+struct loop_timer;
+struct node;
 
 struct world {
 	struct result *result;
@@ -175,6 +183,7 @@ struct world {
 	bool balances;			/* it has rebalancing and the newest feature level, and its load changes */
 	bool has_pattern;		/* the seed is one of patterns.c */
 	bool has_backup;		/* the seed is one of backups.c */
+	bool has_store_pods;		/* kubernetes/state_store.c */
 	bool store_is_lost;		/* until the operator restores the backup */
 	uint32_t fault_mask, lag_max_ms, catch_up_percent;
 	uint64_t launcher_outage_until_ms, store_full_until_ms, throttled_until_ms, control_down_until_ms;
@@ -252,6 +261,12 @@ void requests_set_default(const char *name, const char *value);
 void machines_open(void);
 void machines_step(void);
 struct machine *machine_find(bool is_broker, int id);
+/* By any text that has its name in it. */
+struct machine *machine_find_by_name(const char *text);
+struct machine *machine_of(const struct node *node);
+void machine_make_volume(struct machine *m, int number, int64_t gib);
+/* The control plane has asked its launcher for that. */
+void machine_note_stop(struct machine *m, bool force);
 struct volume *machine_volume(struct machine *m);
 bool machine_is_down(struct machine *m);
 bool machine_works(const struct machine *m);
@@ -265,27 +280,54 @@ void process_end(struct machine *m, bool failed);
 void pod_delete(struct machine *m, uint64_t grace_ms);
 void pod_remove(struct machine *m);
 
-/* launchers.c */
+/* local_launcher.c */
 struct launcher *model_launcher_open(void);
+
+/* kubernetes/ */
+struct launcher *kubernetes_open(struct loop *loop);
+bool kubernetes_has_timer(const struct loop_timer *timer);
+/* Delivers responses and events to the control plane. */
+void api_server_step(void);
+void api_server_forget_client(void);
+/* False during an outage, and until the launcher has tried again. */
+bool api_server_is_watched(void);
+/* From the broker's StatefulSet and its pod, as if an earlier release had made them. */
+void objects_remove_setting(struct machine *m, const char *name);
+void hosts_open(void);
+void hosts_step(struct machine *m);
+/* return_ms 0: it never returns. */
+void hosts_lose(int host, uint64_t return_ms);
+void hosts_cordon(int host);
+bool hosts_is_lost(int host);
+/* Whether it is lost or cordoned, as far as the control plane can know. */
+bool hosts_was_just_away(int host);
+/* The node leaves this volume, because its host is away. */
+void hosts_check_move(struct machine *m, int number);
+void hosts_check_return(struct machine *m, uint64_t elapsed_ms);
+/* As check_difference(). */
+const char *hosts_find_difference(void);
 
 /* policies.c */
 void policies_open(uint64_t seed);
 void policies_step(uint64_t elapsed_ms);
-void policies_set_budget(bool is_broker, int min_available, bool knows_all_nodes);
+void policies_set_budget(bool is_broker, int min_available);
+/* By a control plane that knows all nodes. */
+void policies_note_budgets_tended(void);
 bool policies_allow_eviction(const struct machine *m);
 bool policies_admit_pod(void);
-const char *policies_find_refusal(struct launcher *l, const struct cluster *cluster);
 /* The number of the operator's present pod template. */
 int policies_template(void);
 /* The operator's present image. */
 const char *policies_image(void);
 void policies_correct_image(void);
+void policies_correct_template(void);
 bool policies_is_bad_image(const char *image);
-/* Whether no process ever serves with these settings of a pod or a process, and which change is to blame; or NULL. */
+/* Whether no process serves for long with these settings of a pod or a process, and why; or NULL. */
 const char *policies_find_bad_change(const json_t *settings);
 bool policies_is_unschedulable(const json_t *settings);
 bool policies_never_starts(const json_t *settings);
 bool policies_crashes(const json_t *settings);
+bool policies_runs_out_of_memory(const json_t *settings);
 /* As check_difference(). */
 const char *policies_find_difference(void);
 
@@ -314,12 +356,10 @@ void storage_check_rest(void);
 bool storage_needs_more(const struct machine *m, int64_t volume_gib);
 
 /* volumes.c */
-struct node;
 void volumes_open(void);
 void volumes_step(uint64_t elapsed_ms);
-/* The launcher's volume_gib() and expand_volume(). */
-int64_t volumes_get_gib(struct launcher *l, const struct node *node);
-int volumes_ask(struct launcher *l, struct node *node, char *why);
+/* The claim asks for a larger size. False: that is refused. */
+bool volumes_ask(const struct machine *m, struct volume *volume, int64_t gib);
 /* As check_difference(). */
 const char *volumes_find_difference(void);
 

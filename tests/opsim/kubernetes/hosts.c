@@ -1,0 +1,322 @@
+/*
+ * hosts.c - Kubernetes' machines with their local volumes, the scheduler, and the invariants of a replacement.
+ *
+ * A `struct machine` is one node of the cluster, wherever it runs. Hosts are numbered from 1.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "kubernetes.h"
+
+#define HOSTS_MAX 256
+#define NOTICE_MS (15 * SECOND)		/* in which the control plane has asked about a host again */
+
+enum room {				/* for a node that has lost its host */
+	ROOM_ON_SPARES,
+	ROOM_BESIDE_OTHERS,
+	ROOM_NOWHERE,			/* the volumes are static, and all are taken */
+	ROOM_KINDS,
+};
+
+static struct host {
+	uint64_t away_ms;		/* since when it has last been lost or cordoned */
+	uint64_t lost_until_ms, cordoned_until_ms;
+	uint64_t deletion_ms;		/* when an autoscaler deletes its Node; 0: never */
+} hosts[HOSTS_MAX];
+
+static struct {
+	enum room room;
+	bool may_be_read;
+	bool has_new_wording;		/* the launcher knows none of the scheduler's messages */
+	int hosts_n;
+	int homes[MACHINES];		/* the host that last had each node */
+} site;
+
+void hosts_open(void)
+{
+	bool are_shared = random_percent(50);
+
+	site.room = random_percent(30) ? ROOM_ON_SPARES : (enum room)rng_below(&w.rng, ROOM_KINDS);
+	site.may_be_read = random_percent(50);
+	site.has_new_wording = site.may_be_read && random_percent(50);
+	for (int i = 0; i < MACHINES; i++)
+		site.hosts_n = site.homes[i] = are_shared ? w.machines[i].id : i + 1;
+}
+
+bool hosts_is_lost(int host)
+{
+	return w.now_ms < hosts[host].lost_until_ms;
+}
+
+static bool is_cordoned(int host)
+{
+	return w.now_ms < hosts[host].cordoned_until_ms;
+}
+
+static bool is_deleted(int host)
+{
+	return hosts[host].deletion_ms > 0 && w.now_ms >= hosts[host].deletion_ms;
+}
+
+static bool is_away(int host)
+{
+	return hosts_is_lost(host) || is_cordoned(host);
+}
+
+bool hosts_was_just_away(int host)
+{
+	const struct host *h = &hosts[host];
+
+	return h->away_ms > 0 && (w.now_ms - 6 * SECOND < h->lost_until_ms || w.now_ms - 6 * SECOND < h->cordoned_until_ms);
+}
+
+void hosts_lose(int host, uint64_t return_ms)
+{
+	if (!hosts_was_just_away(host))
+		hosts[host].away_ms = w.now_ms;
+	hosts[host].lost_until_ms = return_ms ? return_ms : UINT64_MAX;
+	if (!return_ms && random_percent(50))
+		hosts[host].deletion_ms = w.now_ms + random_between(10 * SECOND, 2 * MINUTE);
+}
+
+void hosts_cordon(int host)
+{
+	if (hosts_was_just_away(host))
+		return;
+	note("host %d is cordoned", host);
+	count(C_CORDON);
+	hosts[host].away_ms = w.now_ms;
+	hosts[host].cordoned_until_ms = w.now_ms + random_between(SECOND, 7 * w.lost_machine_ms);
+}
+
+int hosts_get(enum kube_kind kind, const char *name, json_t **ret_body)
+{
+	int host = (int)strtol(strchr(name, '-') + 1, NULL, 10);
+
+	if (!site.may_be_read)
+		return 403;
+	if (kind == KUBE_VOLUME)
+		*ret_body = json_pack("{s:{s:{s:{s:[{s:[{s:s, s:[o]}]}]}}}}", "spec", "nodeAffinity", "required",
+				      "nodeSelectorTerms", "matchExpressions", "key", "driver/node", "values",
+				      json_sprintf("host-%d", host));
+	else if (!is_deleted(host))
+		*ret_body = json_pack("{s:{s:b}, s:{s:[{s:s, s:s}]}}", "spec", "unschedulable", is_cordoned(host),
+				      "status", "conditions", "type", "Ready", "status",
+				      hosts_is_lost(host) ? "Unknown" : "True");
+	return *ret_body ? 200 : 404;
+}
+
+/* ---- the scheduler ---- */
+
+/* A template that selects other machines looks the same to the scheduler as a machine that is gone. */
+const char *hosts_explain(const struct machine *m, const struct pod *pod)
+{
+	const struct volume *volume = &m->volumes[pod->volume];
+
+	if (site.has_new_wording || !volume->host || volume->terminating)
+		return "no machine fits";
+	if (is_cordoned(volume->host) && !is_deleted(volume->host))
+		return "1 node(s) were unschedulable, 2 node(s) had volume node affinity conflict";
+	return "2 node(s) had volume node affinity conflict";
+}
+
+static bool has_value(const json_t *requirements, const char *text)
+{
+	const json_t *requirement, *value;
+	size_t i, j;
+
+	json_array_foreach(requirements, i, requirement)
+		json_array_foreach(record_get(requirement, "values"), j, value)
+			if (strcmp(json_string_value(value), text) == 0)
+				return true;
+	return false;
+}
+
+#define REQUIRED "requiredDuringSchedulingIgnoredDuringExecution"
+
+static bool avoids(const struct pod *pod, const struct machine *other)
+{
+	const json_t *term = json_array_get(record_get(pod->manifest, "spec.affinity.podAntiAffinity." REQUIRED), 0);
+
+	return has_value(record_get(term, "labelSelector.matchExpressions"), other->name);
+}
+
+/* Anti-affinity works in both directions. */
+static bool fits(const struct machine *m, const struct pod *pod, int host)
+{
+	const json_t *terms = record_get(pod->manifest, "spec.affinity.nodeAffinity." REQUIRED ".nodeSelectorTerms");
+	char name[32];
+
+	snprintf(name, sizeof name, "host-%d", host);
+	if (is_away(host) || has_value(record_get(json_array_get(terms, 0), "matchFields"), name))
+		return false;
+	for (const struct machine *other = w.machines; other < w.machines + MACHINES; other++) {
+		if (other->pod.host == host && avoids(pod, other))
+			return false;
+		if (other->placeholder.host == host && pod == &m->pod && avoids(&other->placeholder, m))
+			return false;
+	}
+	return true;
+}
+
+static int add_host(void)
+{
+	must(site.hosts_n + 1 < HOSTS_MAX);
+	return ++site.hosts_n;
+}
+
+/* The operator provides for a node whose volume was faulty or was given up, but not for one that moves. */
+static int choose_host(const struct machine *m, const struct pod *pod)
+{
+	const struct volume *previous = &m->volumes[pod->volume - 1];
+	bool moves = pod == &m->placeholder || (previous->is_left && !previous->terminating);
+	int home = site.homes[m - w.machines];
+
+	if (fits(m, pod, home) && !(moves && site.room == ROOM_NOWHERE))
+		return home;
+	if (site.room == ROOM_ON_SPARES)
+		return add_host();
+	for (int i = 0; i < 2 * QUORUM_NODES && site.room == ROOM_BESIDE_OTHERS; i++)
+		if (fits(m, pod, site.homes[i]))
+			return site.homes[i];
+	return !moves && hosts[home].lost_until_ms == UINT64_MAX ? add_host() : 0;
+}
+
+static void schedule_pod(struct machine *m, struct pod *pod)
+{
+	struct volume *volume = &m->volumes[pod->volume];
+
+	if (!pod->uid || pod->host || pod->deleting || !volume->serial || volume->terminating ||
+	    policies_is_unschedulable(pod->settings))
+		return;
+	if (!volume->host)
+		volume->host = choose_host(m, pod);
+	if (!volume->host || !fits(m, pod, volume->host))
+		return;
+	pod->host = volume->host;
+	note("the %s of %s gets host %d", pod == &m->pod ? "pod" : "placeholder", m->name, pod->host);
+	if (pod == &m->pod)
+		site.homes[m - w.machines] = pod->host;
+}
+
+static void step_placeholder(struct machine *m)
+{
+	struct pod *pod = &m->placeholder;
+
+	if (!m->placeholder_manifest || is_deleted(pod->host)) {
+		*pod = (struct pod){ 0 };
+		return;
+	}
+	if (!pod->uid && policies_admit_pod()) {
+		note("%s gets a placeholder", m->name);
+		*pod = (struct pod){ .uid = ++w.serials, .manifest = m->placeholder_manifest, .settings = m->template,
+				     .volume = objects_mounted_volume(m->placeholder_manifest),
+				     .due_ms = w.now_ms + random_between(100, 5 * SECOND) };
+	}
+	schedule_pod(m, pod);
+	if (pod->host && !hosts_is_lost(pod->host) && w.now_ms >= pod->due_ms) {
+		pod->running = true;
+		pod->run = 1;
+	}
+}
+
+/* Left to chance, a machine would seldom return in the seconds in which its node moves. */
+static void hasten_return(const struct machine *m)
+{
+	int host = m->volumes[m->placeholder.volume - 1].host;
+
+	if (is_away(host) && hosts[host].lost_until_ms != UINT64_MAX && random_percent(m->placeholder.running ? 12 : 1))
+		hosts[host].lost_until_ms = hosts[host].cordoned_until_ms = w.now_ms;
+}
+
+void hosts_step(struct machine *m)
+{
+	if (is_deleted(m->pod.host)) {
+		count(C_NODE_DELETED);
+		pod_remove(m);
+	}
+	if (m->placeholder.host)
+		hasten_return(m);
+	schedule_pod(m, &m->pod);
+	step_placeholder(m);
+}
+
+/* ---- invariants ---- */
+
+static bool are_peers(const struct machine *a, const struct machine *b)
+{
+	if (a == b || a->is_broker != b->is_broker)
+		return false;
+	for (int index = 0; index < PARTITIONS_MAX; index++) {
+		const struct meta_part *part = metadata_partition(index);
+
+		if (part && meta_ids_has(&part->replicas, a->id) && meta_ids_has(&part->replicas, b->id))
+			return true;
+	}
+	return !a->is_broker;
+}
+
+static bool has_long_waited(const struct machine *m)
+{
+	const struct volume *volume = &m->volumes[m->pod.volume];
+
+	if (!m->pod.uid || m->pod.host || m->pod.deleting || volume->is_left)
+		return false;
+	return is_away(volume->host) && w.now_ms > m->pod.due_ms + NOTICE_MS;
+}
+
+/* With fewer than ten hosts, any two are more than a fifth. */
+static void check_common_cause(const struct machine *m, int host)
+{
+	for (const struct machine *other = w.machines; other < w.machines + MACHINES; other++)
+		if (cluster_count_brokers(w.cluster) <= 6 && has_long_waited(other) &&
+		    other->volumes[other->pod.volume].host != host)
+			violate("BLAME", "%s is moved while the machine of %s is missing too", m->name, other->name);
+}
+
+void hosts_check_move(struct machine *m, int number)
+{
+	int from = m->volumes[number].host, to = m->volumes[number + 1].host;
+	uint64_t away_for_ms = w.now_ms - hosts[from].away_ms;
+	bool is_known_maintenance = site.may_be_read && is_cordoned(from) && !is_deleted(from);
+
+	if (away_for_ms < w.lost_machine_ms * (is_known_maintenance ? 4 : 1))
+		violate("BLAME", "the machine of %s is replaced while it may be about to return", m->name);
+	if (w.cluster)
+		check_common_cause(m, from);
+	for (struct machine *other = w.machines; other < w.machines + MACHINES && to && to != from; other++)
+		if (are_peers(m, other) && machine_volume(other)->host == to)
+			violate("NO-WORSE", "%s is moved to the machine of %s", m->name, other->name);
+}
+
+void hosts_check_return(struct machine *m, uint64_t elapsed_ms)
+{
+	const struct volume *old = &m->volumes[m->volume > 0 ? m->volume - 1 : 0];
+	bool is_shut_out = old->is_left && !is_away(old->host) && m->pod.uid && !m->volumes[m->pod.volume].host &&
+			   !policies_is_unschedulable(m->pod.settings) && !w.faults_on;
+
+	m->shut_out_ms = is_shut_out ? m->shut_out_ms + elapsed_ms : 0;
+	if (m->shut_out_ms > 4 * HOUR)
+		violate("NO-WORSE", "the machine of %s is back with its data, and the node stays down", m->name);
+}
+
+const char *hosts_find_difference(void)
+{
+	bool is_listed = meta_conf_get(w.truth, "brokers", STR(META_LAUNCHER), META_LAUNCHER_ONE_MACHINE) != NULL;
+	bool is_fatal = false;
+
+	for (int i = 0; i < QUORUM_NODES; i++)
+		is_fatal |= w.machines[i].pod.host == w.machines[(i + 1) % QUORUM_NODES].pod.host;
+	for (int index = 0; index < PARTITIONS_MAX; index++) {
+		const struct meta_part *part = metadata_partition(index);
+		bool is_together = part && part->isr.n > 1;
+
+		for (int32_t i = 1; is_together && i < part->isr.n; i++)
+			is_together = machine_find(true, part->isr.v[i])->pod.host ==
+				      machine_find(true, part->isr.v[0])->pod.host;
+		is_fatal |= is_together;
+	}
+	w.result->counters[C_ONE_MACHINE] |= is_fatal;
+	return is_fatal == is_listed ? NULL : "health is wrong about whether the cluster depends on one machine";
+}

@@ -1,0 +1,36 @@
+/* kubernetes.h - what the files of the simulated Kubernetes share. world.h has what the rest of the world calls. */
+#ifndef OPSIM_KUBERNETES_H
+#define OPSIM_KUBERNETES_H
+
+#include "../world.h"
+#include "control/kubernetes/launcher_in.h"
+
+/* A collection is an enum kube_kind, or one of these. */
+enum { STORE_PODS = KUBE_KINDS_N, STORE_CLAIMS, COLLECTIONS };
+
+/* api_server.c */
+json_t *api_find(int collection, const char *name);
+/* Stores the next version of an object, which it takes over. NULL deletes it. */
+void api_publish(int collection, const char *name, json_t *object);
+
+/* objects.c */
+/* The number of the claim in this template of a pod. */
+int objects_mounted_volume(const json_t *template);
+/* Publishes the pods and claims that have changed. */
+void objects_publish(void);
+/* What a request does once its preconditions hold. These return the status. The body of a deletion is its options. */
+int objects_write(enum kube_kind kind, const char *name, const json_t *body);
+int objects_delete(enum kube_kind kind, const char *name, const json_t *body);
+int objects_evict(const char *name);
+
+/* hosts.c */
+/* Responds to a GET of a Node or a PersistentVolume. */
+int hosts_get(enum kube_kind kind, const char *name, json_t **ret_body);
+/* The scheduler's message for a pod without a host. */
+const char *hosts_explain(const struct machine *m, const struct pod *pod);
+
+/* state_store.c */
+void state_store_step(void);
+void state_store_delete(int collection, const char *name);
+
+#endif
