@@ -178,7 +178,7 @@ static bool is_refusal_listed(void)
 static void check_refusal_is_listed(uint64_t elapsed_ms)
 {
 	bool is_due = is_pod_refused() && w.cluster && cluster_is_in_state(w.cluster, "ACTIVE") &&
-		      quorum_works();
+		      quorum_works() && api_server_is_watched();
 
 	w.result->counters[C_POD_REFUSED] |= is_refusal_listed();
 	if (!is_due || is_refusal_listed())
