@@ -5,8 +5,14 @@ tests_opsim_run_SOURCES += %D%/overload.c %D%/storage.c %D%/traffic.c %D%/restor
 tests_opsim_run_SOURCES += %D%/patterns.c %D%/volumes.c
 tests_opsim_run_SOURCES += %D%/policies.c %D%/kubernetes/kubernetes.h %D%/kubernetes/api_server.c \
 	%D%/kubernetes/hosts.c %D%/kubernetes/launcher.c %D%/kubernetes/objects.c %D%/kubernetes/state_store.c
-tests_opsim_run_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS)
+# These are compiled again, with their planted bugs.
+tests_opsim_run_SOURCES += src/control/kubernetes/eviction.c src/control/kubernetes/machines.c \
+	src/control/kubernetes/objects.c src/control/kubernetes/placeholder.c src/control/kubernetes/pods.c \
+	src/control/kubernetes/revisions.c src/control/kubernetes/store_pods.c src/control/operations/heal.c \
+	src/control/operations/lost_machine.c src/control/operations/plan.c src/control/operations/trial.c
+tests_opsim_run_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS) -DMUTANTS
 # Its own store, clock and clients come first, and so take the place of those in the libraries.
 tests_opsim_run_LDFLAGS = $(AM_LDFLAGS) -Wl,--allow-multiple-definition
-tests_opsim_run_LDADD = $(CONTROL_LIBS)
-TESTS += tests/opsim/run
+tests_opsim_run_LDADD = $(CONTROL_LIBS) src/base/libmutant.a
+TESTS += tests/opsim/run tests/opsim/mutants.sh
+dist_noinst_SCRIPTS += tests/opsim/mutants.sh

@@ -5,25 +5,29 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#include "base/mutant.h"
 #include "world.h"
 
 #include "../csim/run_seed.h"
 
 static const char usage[] =
-	"usage: run [--seeds N] [--from SEED] [--trace] [--all]\n"
+	"usage: run [--seeds N] [--from SEED] [--trace] [--all] [--mutant NAME --want INVARIANTS]\n"
+	"  --mutant  turn a planted bug on; with --want, succeed once a seed violates one of those invariants\n"
 	"  --trace   print the faults, the calls, the control plane's log and the changes of processes\n"
 	"  --all     fail unless every kind of event occurred\n";
 
 struct options {
 	uint64_t seeds, from;
 	bool all;
+	const char *want;
 };
 
 static bool parse_options(int argc, char **argv, struct options *o)
 {
 	static const struct option names[] = {
 		{ "seeds", required_argument, NULL, 'n' }, { "from", required_argument, NULL, 'f' },
-		{ "trace", no_argument, NULL, 't' }, { "all", no_argument, NULL, 'a' }, { 0 },
+		{ "trace", no_argument, NULL, 't' }, { "all", no_argument, NULL, 'a' },
+		{ "mutant", required_argument, NULL, 'm' }, { "want", required_argument, NULL, 'w' }, { 0 },
 	};
 
 	for (int c; (c = getopt_long(argc, argv, "", names, NULL)) != -1;) {
@@ -31,6 +35,8 @@ static bool parse_options(int argc, char **argv, struct options *o)
 			return false;
 		o->seeds = c == 'n' ? strtoull(optarg, NULL, 10) : o->seeds;
 		o->from = c == 'f' ? strtoull(optarg, NULL, 10) : o->from;
+		o->want = c == 'w' ? optarg : o->want;
+		mutant_on = c == 'm' ? optarg : mutant_on;
 		o->all |= c == 'a';
 		tracing |= c == 't';
 	}
@@ -79,11 +85,13 @@ int main(int argc, char **argv)
 		if (r->invariant[0])
 			printf("seed %llu: %s violated: %s (replay: --from %llu --seeds 1 --trace)\n", seed,
 			       r->invariant, r->detail, seed);
+		if (r->invariant[0] && o.want && strstr(o.want, r->invariant))
+			return 0;
 	}
 	bool incomplete = !print_counters(totals) && o.all;
 
 	if (incomplete)
 		printf("a counter is 0: these seeds never reached that kind of event\n");
 	printf("%llu passed, %llu failed\n", o.seeds - failed, failed);
-	return failed > 0 || incomplete;
+	return failed > 0 || incomplete || o.want;
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/mutant.h"
 #include "control/kubernetes/pod_status.h"
 #include "control/store/record.h"
 #include "os/log_os.h"
@@ -14,7 +15,7 @@
 int kubernetes_ensure_budget(struct launcher *l, const struct cluster *cluster, enum node_kind kind, char *why)
 {
 	struct kubernetes_launcher *k = kubernetes_of(l);
-	enum budget_plan plan = plan_budget(cluster, kind);
+	enum budget_plan plan = mutant(LEAVES_BUDGET_OPEN) ? BUDGET_OPEN : plan_budget(cluster, kind);
 
 	if (plan != BUDGET_KEEP)
 		return kube_ensure(&k->objects, KUBE_BUDGET,
@@ -29,7 +30,7 @@ int kubernetes_end_pod(struct launcher *l, const json_t *pod, char *why)
 	const char *name = record_text(pod, "metadata.name");
 
 	/* The request fails if the pod has become ready since. */
-	if (!pod_has_condition(pod, "Ready") || k->may_not_evict)
+	if (!pod_has_condition(pod, "Ready") || k->may_not_evict || mutant(BYPASSES_BUDGET))
 		return kube_delete(&k->objects, KUBE_POD, name, KUBE_DEFAULT_GRACE, why);
 	int err = kube_evict(&k->objects, name, why);
 

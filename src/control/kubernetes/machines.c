@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/mutant.h"
 #include "control/kubernetes/pod_status.h"
 #include "control/store/record.h"
 
@@ -77,7 +78,7 @@ static enum machine_state judge_machine(const json_t *machine)
 	json_array_foreach(record_get(machine, "spec.taints"), i, taint)
 		if (strcmp(record_text(taint, "key"), "node.kubernetes.io/out-of-service") == 0)
 			return MACHINE_DEAD;
-	if (json_is_true(record_get(machine, "spec.unschedulable")))
+	if (json_is_true(record_get(machine, "spec.unschedulable")) && !mutant(IGNORES_CORDON))
 		return MACHINE_CORDONED;
 	return pod_has_condition(machine, "Ready") ? MACHINE_WORKS : MACHINE_DEAD;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/mutant.h"
 #include "base/str.h"
 #include "control/kubernetes/manifests.h"
 #include "control/kubernetes/pod_status.h"
@@ -316,6 +317,8 @@ int kube_delete(struct kube_objects *objects, enum kube_kind kind, const char *n
 	json_t *options = json_pack("{s:{s:s}, s:s}", "preconditions", "resourceVersion",
 				    record_text(cached, "metadata.resourceVersion"), "propagationPolicy", "Background");
 
+	if (mutant(DELETES_UNSEEN))
+		json_object_del(options, "preconditions");
 	if (grace_s != KUBE_DEFAULT_GRACE)
 		json_object_set_new(options, "gracePeriodSeconds", json_integer(grace_s));
 	return submit(objects, kind, name, "DELETE", options, why);

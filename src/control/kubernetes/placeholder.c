@@ -12,6 +12,7 @@
 
 #include <stdio.h>
 
+#include "base/mutant.h"
 #include "control/kubernetes/pod_status.h"
 #include "control/store/record.h"
 
@@ -42,7 +43,7 @@ static json_t *build_placeholder(struct launcher *l, const struct node *node, ui
 	json_t *names = json_array(), *machines = json_array();
 
 	for (const struct node *other = node->cluster->nodes; other; other = other->next) {
-		if (other->kind != node->kind || !(peers >> other->id & 1))
+		if (other->kind != node->kind || !(peers >> other->id & 1) || mutant(MOVES_BESIDE_PEER))
 			continue;
 		json_array_append_new(names, json_string(other->name));
 		if (!record_get(kubernetes_find_pod(l, other), "spec.nodeName") && node_json_machine(other))
@@ -142,7 +143,7 @@ static bool is_next_claim_unused(struct launcher *l, const struct node *node)
 	if (!claim || !kubernetes_pod_holds_volume(l, node) || !is_planned_on_current_claim(l, node))
 		return false;
 	if (manifest_is_reserved_claim(claim))
-		return true;
+		return !mutant(KEEPS_UNUSED_CLAIM);
 	/* Any other that has a volume may have data, and healing may be about to use it while the node is down. */
 	return node->serving && !record_get(claim, "spec.volumeName");
 }

@@ -15,6 +15,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/mutant.h"
 #include "control/kubernetes/pod_status.h"
 #include "control/store/record.h"
 #include "os/log_os.h"
@@ -67,7 +68,9 @@ static void fence_if_overdue(struct launcher *l, struct node *node, const json_t
 		state->terminating_ms = control_now_ms();
 		state->fenced = false;
 	}
-	if (node->serving || control_now_ms() - state->terminating_ms < grace_ms + CONFIRMATION_MS)
+	bool is_overdue = control_now_ms() - state->terminating_ms >= grace_ms + CONFIRMATION_MS;
+
+	if (node->serving || (!is_overdue && !mutant(REMOVES_POD_AT_ONCE)))
 		return;
 	if (kubernetes_of(l)->options.keeps_unconfirmed_pods) {
 		snprintf(why, CONTROL_WHY_BYTES, "the kubelet of %.200s does not confirm the end of pod %.100s; "
@@ -107,7 +110,7 @@ static bool may_stop_now(struct launcher *l, struct node *node, bool *ret_is_wit
 		.ends_pod_first = ends_pod_first(state, pod),
 		.was_refused = state->is_stop_refused })) {
 	case STOP_PLAN_PROTECT_FIRST:
-		return kubernetes_protect_volume(l, node, node->obstacle) == OK;
+		return mutant(STOPS_WITHOUT_FINALIZER) || kubernetes_protect_volume(l, node, node->obstacle) == OK;
 	case STOP_PLAN_WITHDRAW:
 		if (ends_pod_first(state, pod))		/* no other request has been sent, also during an outage */
 			*ret_is_withdrawn = !kube_is_being_written(objects, KUBE_POD,

@@ -10,6 +10,7 @@
 
 #include <string.h>
 
+#include "base/mutant.h"
 #include "control/kubernetes/templates.h"
 #include "control/operations/revision.h"
 #include "control/store/record.h"
@@ -130,6 +131,8 @@ json_t *kubernetes_build_stateful_set(struct launcher *l, const json_t *set, str
 	struct kubernetes_options options = kubernetes_of(l)->options;
 	const json_t *template = record_get(set, "spec.template");
 
+	if (mutant(HEALS_WITH_NEWEST_VALUES))
+		return manifest_stateful_set(&options, node);
 	if (set && revision_may_repeat_start(node, find_digest(template)))
 		return manifest_kept_stateful_set(set, node);
 	if (is_of_first_release(template) && !node->start.takes_change)

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/mutant.h"
 #include "control/kubernetes/pod_status.h"
 #include "control/store/record.h"
 #include "os/log_os.h"
@@ -63,6 +64,8 @@ static bool is_well(const struct kubernetes_launcher *k, int index)
 /* KUBE-6 */
 static bool are_others_well(const struct kubernetes_launcher *k, int index)
 {
+	if (mutant(IGNORES_OTHER_STORE_NODES))
+		return true;
 	return is_well(k, (index + 1) % STORE_NODES) && is_well(k, (index + 2) % STORE_NODES);
 }
 

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/mutant.h"
 #include "control/monitor.h"
 #include "control/operations/cut_off.h"
 #include "control/operations/disks.h"
@@ -71,6 +72,8 @@ static bool can_leave_terminating_volume(const struct node *node)
 {
 	const struct meta *meta = monitor_metadata(node->cluster);
 
+	if (mutant(LEAVES_DELETED_CLAIM))
+		return true;
 	return meta && node->serving && !readiness_find_other_unready(node->cluster, node).node &&
 	       (node->kind == NODE_QUORUM || plan_summarize_replicas(meta, node->id).needed == 0);
 }
@@ -131,10 +134,13 @@ static struct volume_facts gather_volume_facts(const struct operation *op)
 	};
 	const struct meta_broker *broker = node->kind == NODE_BROKER && meta ? meta_broker(meta, node->id) : NULL;
 
-	if (node->kind == NODE_BROKER && meta)
+	if (node->kind == NODE_BROKER && meta && !mutant(GIVES_UP_LAST_COPY))
 		facts.partitions_not_elsewhere = plan_summarize_replicas(meta, node->id).not_elsewhere;
+	facts.has_majority |= mutant(ASSUMES_MAJORITY);
 	facts.is_back = launcher->is_remote && !node->process.running && !node->stop_requested && broker &&
 			broker->registered;
+	if (mutant(DROPS_RETAINED_CLAIM) && facts.state == VOLUME_RETAINED)
+		facts.state = VOLUME_MISSING;
 	return facts;
 }
 

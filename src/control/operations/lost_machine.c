@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/mutant.h"
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
 #include "control/operations/plan.h"
@@ -40,11 +41,14 @@ static bool is_needed(const struct node *node)
 
 	if (!meta)
 		return true;
-	return node->kind == NODE_BROKER && plan_summarize_replicas(meta, node->id).needed > 0;
+	return node->kind == NODE_BROKER && plan_summarize_replicas(meta, node->id).needed > 0 &&
+	       !mutant(MOVES_NEEDED_REPLICAS);
 }
 
 static uint64_t get_patience_ms(const struct node *node)
 {
+	if (mutant(MOVES_AT_ONCE))
+		return 0;
 	return node->cluster->control->lost_machine_ms * (node->process.is_in_maintenance ? MAINTENANCE_FACTOR : 1);
 }
 
@@ -60,7 +64,7 @@ bool lost_machine_may_replace(const struct node *node)
 	if (is_needed(node) || readiness_find_in_doubt(node->cluster, monitor_metadata(node->cluster)).node)
 		return false;
 	/* A switch or a power supply is the likely cause, and the machines will return with their data (LOST-3). */
-	return !are_many_missing(control);
+	return !are_many_missing(control) || mutant(MOVES_FROM_MANY_MACHINES);
 }
 
 bool lost_machine_reserve_place(struct node *node)
@@ -68,6 +72,8 @@ bool lost_machine_reserve_place(struct node *node)
 	struct launcher *launcher = node->cluster->control->launcher;
 	uint64_t peers = placement_find_peers(node, monitor_metadata(node->cluster));
 
+	if (mutant(MOVES_WITHOUT_PLACE))
+		return true;
 	return launcher->calls->reserve_place(launcher, node, peers, node->place_obstacle) == OK;
 }
 
@@ -110,7 +116,7 @@ static void delete_old_volume(struct node *node)
 	int64_t old = node_get_stranded_volume(node);
 	char why[CONTROL_WHY_BYTES];
 
-	if (old == 0 || !is_filled(node))
+	if (old == 0 || (!is_filled(node) && !mutant(DELETES_BEFORE_FILLED)))
 		return;
 	/* The machine may have returned at the last moment, and the node with it to its old volume. */
 	for (; old < node_get_volume(node); old++)

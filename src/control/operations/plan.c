@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "base/minmax.h"
+#include "base/mutant.h"
 
 #define FAILURES_WITHOUT_DELAY 3
 #define BACKOFF_MIN_MS UINT64_C(500)
@@ -87,7 +88,7 @@ const char *plan_doubt_metadata(const struct meta *meta, const struct node *node
 	const struct meta_broker *broker = node->kind == NODE_BROKER ? meta_broker(meta, node->id) : NULL;
 
 	/* Nothing counts on a broker that is shown as gone, so one that stays down holds nothing up. */
-	if (!broker || !meta_broker_alive(broker))
+	if (!broker || !meta_broker_alive(broker) || mutant(TRUSTS_LATE_METADATA))
 		return NULL;
 	if (!node->process.running)
 		return "has just stopped";
@@ -107,7 +108,7 @@ static bool is_volume_suspect(const struct volume_facts *facts)
 		return true;
 
 	/* A node that has never served on this volume would fail on the next one too (HEAL-3). */
-	if (!facts->has_served)
+	if (!facts->has_served && !mutant(BLAMES_NEW_VOLUME))
 		return false;
 	if (facts->has_bad_disk)
 		return true;
@@ -115,7 +116,7 @@ static bool is_volume_suspect(const struct volume_facts *facts)
 	/*
 	 * The settings that an update is trying may be the cause, and the data would be given up for nothing (HEAL-5).
 	 */
-	if (facts->has_new_settings)
+	if (facts->has_new_settings && !mutant(BLAMES_VOLUME_FOR_CHANGE))
 		return false;
 	return facts->failed_starts >= PLAN_FAILED_STARTS_MAX;
 }
@@ -170,7 +171,7 @@ enum disk_plan plan_disk(const struct meta *meta, int32_t broker_id, bool replac
 		return PLAN_DISK_WAIT;
 	struct replica_summary replicas = plan_summarize_replicas(meta, broker_id);
 
-	if (replicas.needed + replicas.not_elsewhere > 0)
+	if (replicas.needed + replicas.not_elsewhere > 0 && !mutant(REPLACES_NEEDED_DISK))
 		return PLAN_DISK_NEEDED;
 	return replaced_lately ? PLAN_DISK_REPLACED_BEFORE : PLAN_DISK_REPLACE;
 }

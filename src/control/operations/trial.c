@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/mutant.h"
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
 #include "control/operations/revision.h"
@@ -42,6 +43,8 @@ bool trial_has_changed_pod(const struct operation *op, const struct node *node)
 
 static bool has_stayed_ready(const struct operation *op)
 {
+	if (mutant(PROVES_IN_A_MOMENT))
+		return true;
 	return op->trial_ready_ms > 0 &&
 	       control_now_ms() - op->trial_ready_ms >= op->cluster->control->trial_serving_ms;
 }
@@ -83,7 +86,7 @@ bool trial_admit(struct operation *op, struct node *node)
 {
 	if (!tries_change(op) || find_tried_node(op) == node)
 		return true;
-	if (trial_find_unproven(op))	/* TRIAL-2 */
+	if (trial_find_unproven(op) && !mutant(TRIES_SECOND_NODE))	/* TRIAL-2 */
 		return false;
 	if (op->type == &operation_upgrade_software && revision_is_used(op->cluster))
 		note_image_before(op, node);
@@ -103,7 +106,7 @@ enum step_result trial_observe(struct operation *op)
 	for (const struct node *node = op->cluster->nodes; node; node = node->next) {
 		const struct node_process *process = &node->process;
 
-		if (process->restart[0] && trial_has_changed_pod(op, node))	/* TRIAL-5 */
+		if (process->restart[0] && trial_has_changed_pod(op, node) && !mutant(IGNORES_RESTARTS))	/* TRIAL-5 */
 			return update_fail_for_node(op, node, process->failed ? process->exit : process->restart);
 	}
 	if (!tried || !trial_has_changed_pod(op, tried) || !tried->serving || tried->process.is_unready) {
@@ -130,7 +133,7 @@ enum step_result trial_check_deadline(struct operation *op)
 	}
 	if (op->trial_ms == 0)
 		op->trial_ms = control_now_ms();
-	if (control_now_ms() - op->trial_ms <= timeout_ms)
+	if (control_now_ms() - op->trial_ms <= timeout_ms || mutant(TRIES_FOR_EVER))
 		return STEP_WAIT;
 	if (node->serving)
 		return update_fail_for_node(op, node, "a sidecar of its pod does not become ready");
@@ -159,7 +162,7 @@ int trial_start_node(struct node *node, char *why)
 	revision_prepare_start(node);
 	if (!tries_change(op) || operation_get_spec_after(op) || !update_lists_node(op, node))
 		return monitor_start_node(node, why);
-	bool is_tried = find_tried_node(op) == node;
+	bool is_tried = find_tried_node(op) == node || mutant(HEALS_WITH_CHANGE);
 
 	/* After a crash, a trial that was not stored would be made again on a second node (TRIAL-1). */
 	if (node_get_stale(node) && !(is_tried && store_is_durable(node->cluster->control->store, op->revision)))
