@@ -143,7 +143,8 @@ static void check_copies_in_sync(const struct machine *m)
 		int others = part->isr.n - meta_ids_has(&part->isr, m->id);
 
 		if (others < part->min_isr && others < part->replicas.n - 1)
-			violate("MIN-ISR", "%s leaves its volume while partition %d has %d in sync", m->name, index, others);
+			violate("MIN-ISR", "%s leaves its volume while partition %d has %d in sync", m->name,
+				index, others);
 	}
 }
 

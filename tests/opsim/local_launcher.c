@@ -143,7 +143,8 @@ static enum volume_state local_volume_state(struct launcher *l, struct node *nod
 	const struct volume *volume = machine_volume(machine_of(node));
 
 	(void)l;
-	return !volume->serial ? VOLUME_MISSING : volume->formatted ? VOLUME_FORMATTED : VOLUME_BLANK;
+	return !volume->serial ? VOLUME_MISSING : volume->formatted ? VOLUME_FORMATTED :
+								      VOLUME_BLANK;
 }
 
 static int local_create_volume(struct launcher *l, struct node *node, char *why)

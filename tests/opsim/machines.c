@@ -112,8 +112,11 @@ void process_start(struct machine *m, json_t *settings, int volume)
 	if (m->process.conf)
 		conf_free(m->process.conf);
 	m->process = (struct process){
-		.state = PROCESS_STARTING, .started_ms = w.now_ms, .due_ms = w.now_ms + random_between(100, 700),
-		.volume = volume, .old_release = w.old_image && w.is_kubernetes,
+		.state = PROCESS_STARTING,
+		.started_ms = w.now_ms,
+		.due_ms = w.now_ms + random_between(100, 700),
+		.volume = volume,
+		.old_release = w.old_image && w.is_kubernetes,
 		.has_too_little_memory = policies_runs_out_of_memory(settings),
 	};
 	if (m->restart_mends_links)

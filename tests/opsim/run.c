@@ -25,9 +25,13 @@ struct options {
 static bool parse_options(int argc, char **argv, struct options *o)
 {
 	static const struct option names[] = {
-		{ "seeds", required_argument, NULL, 'n' }, { "from", required_argument, NULL, 'f' },
-		{ "trace", no_argument, NULL, 't' }, { "all", no_argument, NULL, 'a' },
-		{ "mutant", required_argument, NULL, 'm' }, { "want", required_argument, NULL, 'w' }, { 0 },
+		{ "seeds", required_argument, NULL, 'n' },
+		{ "from", required_argument, NULL, 'f' },
+		{ "trace", no_argument, NULL, 't' },
+		{ "all", no_argument, NULL, 'a' },
+		{ "mutant", required_argument, NULL, 'm' },
+		{ "want", required_argument, NULL, 'w' },
+		{ 0 },
 	};
 
 	for (int c; (c = getopt_long(argc, argv, "", names, NULL)) != -1;) {

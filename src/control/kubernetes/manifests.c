@@ -213,7 +213,8 @@ json_t *manifest_placeholder(const struct kubernetes_options *options, const str
 	char name[MANIFEST_NAME_BYTES];
 
 	json_object_del(labels, LABEL_NODE);
-	json_object_update_new(labels, json_pack("{s:s, s:s}", LABEL_ROLE, "placeholder", LABEL_PLACEHOLDER, node->name));
+	json_object_update_new(labels,
+			       json_pack("{s:s, s:s}", LABEL_ROLE, "placeholder", LABEL_PLACEHOLDER, node->name));
 	pod_template_make_placeholder(node, peers, machines, record_get(template, "spec"));
 	json_t *spec = json_pack("{s:i, s:s, s:s, s:{s:s}, s:{s:{s:s, s:s}}, s:o}", "replicas", 1,
 				 "serviceName", manifest_name(node, PLACEHOLDER_SUFFIX, name),

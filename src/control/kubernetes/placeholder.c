@@ -49,8 +49,8 @@ static json_t *build_placeholder(struct launcher *l, const struct node *node, ui
 		if (!record_get(kubernetes_find_pod(l, other), "spec.nodeName") && node_json_machine(other))
 			json_array_append(machines, node_json_machine(other));
 	}
-	json_t *set = manifest_placeholder(&kubernetes_of(l)->options, node, find_object(l, node, KUBE_STATEFUL_SET, ""),
-					   names, machines);
+	json_t *set = manifest_placeholder(&kubernetes_of(l)->options, node,
+					   find_object(l, node, KUBE_STATEFUL_SET, ""), names, machines);
 
 	json_decref(names);
 	json_decref(machines);

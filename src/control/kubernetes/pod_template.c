@@ -299,7 +299,8 @@ void pod_template_make_placeholder(const struct node *node, const json_t *peers,
 	char name[MANIFEST_NAME_BYTES];
 
 	json_object_set_new(container, "args", json_pack("[s, s]", "sleep", "86400"));
-	json_object_set_new(claim, "claimName", json_string(manifest_claim_name(node, node_get_volume(node) + 1, name)));
+	json_object_set_new(claim, "claimName",
+			    json_string(manifest_claim_name(node, node_get_volume(node) + 1, name)));
 	json_object_set_new(spec, "terminationGracePeriodSeconds", json_integer(0));
 	if (json_array_size(peers) > 0)
 		avoid_peers(node, peers, spec);

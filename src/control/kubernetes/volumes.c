@@ -52,7 +52,8 @@ static void adopt_stranded_volume(struct launcher *l, struct node *node)
 {
 	int64_t first = node_get_volume(node);
 
-	while (manifest_is_reserved_claim(kubernetes_find_claim(l, node, first)) && kubernetes_find_claim(l, node, first - 1))
+	while (manifest_is_reserved_claim(kubernetes_find_claim(l, node, first)) &&
+	       kubernetes_find_claim(l, node, first - 1))
 		first--;
 	if (first < node_get_volume(node) && node_get_stranded_volume(node) == 0)
 		node_put_stranded_volume(node, json_integer(first));
@@ -82,7 +83,7 @@ void kubernetes_adopt_volume(struct launcher *l, struct node *node)
 	const json_t *set = kube_find(&kubernetes_of(l)->objects, KUBE_STATEFUL_SET, manifest_name(node, "", name));
 	const json_t *pod = kubernetes_find_pod(l, node);
 	int64_t recorded = node_get_volume(node);
-	int64_t mounted = pod && !kube_is_terminating(pod) ? kubernetes_mounted_volume(node, record_get(pod, "spec")) : 0;
+	int64_t mounted = kube_is_terminating(pod) ? 0 : kubernetes_mounted_volume(node, record_get(pod, "spec"));
 	int64_t planned = kubernetes_mounted_volume(node, record_get(set, "spec.template.spec"));
 	int64_t volume = mounted > 0 ? mounted : max(planned, recorded);
 	bool is_adopted = recorded == 0 && node_get_volume_served(node);	/* operations/catch_up.h */
@@ -189,7 +190,7 @@ void kubernetes_return_to_stranded_volume(struct launcher *l, struct node *node)
 
 	if (node_get_stranded_volume(node) == 0 || kube_is_terminating(pod) || !record_get(pod, "spec.nodeName"))
 		return;
-	if (!manifest_is_reserved_claim(kubernetes_find_claim(l, node, old + 1)))	/* it has left the volume for a fault */
+	if (!manifest_is_reserved_claim(kubernetes_find_claim(l, node, old + 1)))	/* the old one is faulty */
 		return;
 	if (kubernetes_mounted_volume(node, record_get(pod, "spec")) != old)
 		return;

@@ -106,7 +106,8 @@ enum step_result trial_observe(struct operation *op)
 	for (const struct node *node = op->cluster->nodes; node; node = node->next) {
 		const struct node_process *process = &node->process;
 
-		if (process->restart[0] && trial_has_changed_pod(op, node) && !mutant(IGNORES_RESTARTS))	/* TRIAL-5 */
+		/* What has ended one container may end them all (TRIAL-5). */
+		if (process->restart[0] && trial_has_changed_pod(op, node) && !mutant(IGNORES_RESTARTS))
 			return update_fail_for_node(op, node, process->failed ? process->exit : process->restart);
 	}
 	if (!tried || !trial_has_changed_pod(op, tried) || !tried->serving || tried->process.is_unready) {

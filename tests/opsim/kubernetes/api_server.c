@@ -47,7 +47,8 @@ void api_publish(int collection, const char *name, json_t *object)
 		json_object_set(c->objects, name, object);
 	else
 		json_object_del(c->objects, name);
-	json_array_append_new(c->events, json_pack("{s:s, s:o}", "type", object ? "MODIFIED" : "DELETED", "object", shown));
+	json_array_append_new(c->events,
+			      json_pack("{s:s, s:o}", "type", object ? "MODIFIED" : "DELETED", "object", shown));
 	w.changed_ms = w.now_ms;
 }
 
@@ -65,7 +66,8 @@ static int serve_read(const struct kube_request *request, json_t **ret_body)
 	json_t *items = json_array(), *object;
 	const char *name;
 
-	*ret_body = json_pack("{s:{s:o}, s:o}", "metadata", "resourceVersion", json_sprintf("%d", version), "items", items);
+	*ret_body = json_pack("{s:{s:o}, s:o}", "metadata", "resourceVersion", json_sprintf("%d", version),
+			      "items", items);
 	if (request->kind == KUBE_EVENT) {
 		if (!policies_admit_pod())
 			json_array_append_new(items, json_pack("{s:s}", "message", "exceeded quota"));
@@ -173,7 +175,8 @@ void api_server_step(void)
 	objects_publish();
 	state_store_step();
 	for (const struct response *r = responses; r < responses + responses_n; r++) {
-		r->request.on_done(r->request.ctx, r->status, r->body, r->status ? "it is refused" : "there is no response");
+		r->request.on_done(r->request.ctx, r->status, r->body,
+				   r->status ? "it is refused" : "there is no response");
 		json_decref(r->body);
 	}
 	responses_n = 0;

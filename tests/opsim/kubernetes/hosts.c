@@ -68,7 +68,8 @@ bool hosts_was_just_away(int host)
 {
 	const struct host *h = &hosts[host];
 
-	return h->away_ms > 0 && (w.now_ms - 6 * SECOND < h->lost_until_ms || w.now_ms - 6 * SECOND < h->cordoned_until_ms);
+	return h->away_ms > 0 &&
+	       (w.now_ms - 6 * SECOND < h->lost_until_ms || w.now_ms - 6 * SECOND < h->cordoned_until_ms);
 }
 
 void hosts_lose(int host, uint64_t return_ms)

@@ -52,8 +52,8 @@ static json_t *render_container(const struct pod *pod)
 		json_object_set_new(status, "state", json_pack("{s:{}}", "running"));
 	if (pod->run > (pod->running ? 1 : 0))
 		json_object_set_new(status, pod->running ? "lastState" : "state",
-				    json_pack("{s:{s:i, s:s}}", "terminated", "exitCode", pod->failed ? 1 : 137, "reason",
-					      pod->ran_out_of_memory ? "OOMKilled" : "Error"));
+				    json_pack("{s:{s:i, s:s}}", "terminated", "exitCode", pod->failed ? 1 : 137,
+					      "reason", pod->ran_out_of_memory ? "OOMKilled" : "Error"));
 	return status;
 }
 
@@ -270,7 +270,8 @@ static int write_claim(const char *name, const json_t *claim)
 	int number = parse_last_number(name);
 
 	if (!api_find(KUBE_CLAIM, name)) {
-		snprintf(published_of(m)->set_name, MANIFEST_NAME_BYTES, "%.*s", (int)(strstr(name, "-data-") - name), name);
+		snprintf(published_of(m)->set_name, MANIFEST_NAME_BYTES, "%.*s",
+			 (int)(strstr(name, "-data-") - name), name);
 		published_of(m)->labels = json_deep_copy(record_get(claim, "metadata.labels"));
 		machine_make_volume(m, number, gib);
 	}

@@ -1,4 +1,4 @@
-/* state_store.c - the pods and claims of the chart's state store, as the launcher sees them. ../store.c has its data. */
+/* state_store.c - the pods and claims of the chart's state store, as the launcher sees them. */
 #include <stdio.h>
 
 #include "kubernetes.h"
@@ -26,8 +26,10 @@ static void set_pod(int index, enum store_pod state)
 	changed_ms = w.now_ms;
 	api_publish(STORE_CLAIMS, name, json_pack("{s:{}, s:{s:s}}", "metadata", "spec", "volumeName", name));
 	api_publish(STORE_PODS, name + strlen("data-"),
-		    json_pack("{s:{s:o, s:i, s:s*}, s:{s:[{s:s, s:s}]}}", "metadata", "uid", json_sprintf("%d", ++w.serials),
-			      "deletionGracePeriodSeconds", 1, "deletionTimestamp", state == POD_TERMINATING ? "now" : NULL,
+		    json_pack("{s:{s:o, s:i, s:s*}, s:{s:[{s:s, s:s}]}}", "metadata", "uid",
+			      json_sprintf("%d", ++w.serials),
+			      "deletionGracePeriodSeconds", 1,
+			      "deletionTimestamp", state == POD_TERMINATING ? "now" : NULL,
 			      "status", "conditions", "type", state == POD_UNSCHEDULABLE ? "PodScheduled" : "Ready",
 			      "status", state == POD_READY ? "True" : "False"));
 }
