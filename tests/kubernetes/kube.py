@@ -1,8 +1,10 @@
 """A real Kubernetes control plane and kube-proxy in this network namespace, and a small client for its API."""
 
+import contextlib
 import http.client
 import json
 import os
+import select
 import ssl
 import subprocess
 from pathlib import Path
@@ -65,7 +67,7 @@ class Kubernetes:
     """Listens on HOST, and keeps its files in the working directory. client.crt logs in as the user "outside"."""
 
     def __init__(self, node_grace="50s"):
-        self.processes = {}
+        self.processes, self.idle_connections = {}, []
         make_certificate("api", "api")
         make_certificate("client", "outside")
         Path("tokens.csv").write_text(f"{TOKEN},admin,admin,system:masters\n")
@@ -116,16 +118,28 @@ class Kubernetes:
             process.kill()
             process.wait()
 
+    def take_connection(self):
+        """A handshake for each request would take most of the tests' CPU time. A readable one has been closed."""
+        with contextlib.suppress(IndexError):
+            while True:
+                connection = self.idle_connections.pop()
+                if connection.sock and not select.select([connection.sock], [], [], 0)[0]:
+                    return connection
+                connection.close()
+        return http.client.HTTPSConnection(HOST, PORT, context=self.tls, timeout=60)
+
     def send(self, method, target, body=None):
         kind = "strategic-merge-patch+json" if method == "PATCH" else "json"
-        connection = http.client.HTTPSConnection(HOST, PORT, context=self.tls, timeout=60)
+        connection = self.take_connection()
         try:
             connection.request(method, target, None if body is None else json.dumps(body),
                                {"Authorization": f"Bearer {TOKEN}", "Content-Type": f"application/{kind}"})
             response = connection.getresponse()
             data = response.read()
-        finally:
+        except Exception:
             connection.close()
+            raise
+        self.idle_connections.append(connection)
         if response.status >= 300:
             raise ApiError(response.status, data.decode())
         return data
