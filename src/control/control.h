@@ -57,6 +57,7 @@ struct control {
 	uint64_t lost_machine_ms;	/* see operations/lost_machine.h; 0: no volume is given up for that */
 	char copy_failure[CONTROL_WHY_BYTES];	/* kept by store/copies.c; empty: there is none */
 	char store_failure[CONTROL_WHY_BYTES];	/* kept by the launcher: a node of the store that is down, or empty */
+	char store_machine[CONTROL_WHY_BYTES];	/* kept by the launcher: which two of them share a machine, or empty */
 	uint64_t balancing_lasting_ms;	/* for which a skew must last; 0: the default */
 	uint64_t balancing_day_ms;	/* by whole ones of which copies are judged; 0: the default */
 	struct publication publication;

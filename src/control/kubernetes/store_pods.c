@@ -110,6 +110,21 @@ static void describe_node(const struct kubernetes_launcher *k, int index, char *
 			 kube_is_terminating(claim) ? "has a claim that is being deleted" : "is not ready");
 }
 
+/* Only the chart's store.spread=false, or an affinity of the operator's, lets two nodes share a machine. */
+static void describe_shared_machine(const struct kubernetes_launcher *k, char *ret)
+{
+	ret[0] = 0;
+	for (int index = 0; index < STORE_NODES; index++) {
+		const json_t *pod = find_object(k, KUBE_POD, index);
+		const json_t *other = find_object(k, KUBE_POD, (index + 1) % STORE_NODES);
+
+		if (json_equal(record_get(pod, "spec.nodeName"), record_get(other, "spec.nodeName")))
+			snprintf(ret, CONTROL_WHY_BYTES, "%.128s has %.100s and %.100s, a majority of the state store",
+				 record_text(pod, "spec.nodeName"), record_text(pod, "metadata.name"),
+				 record_text(other, "metadata.name"));
+	}
+}
+
 /* A store that is not the chart's has no pods here. */
 static bool is_known(const struct store_watch *watch)
 {
@@ -131,6 +146,7 @@ void kubernetes_maintain_store(struct launcher *l, struct control *control)
 		k->store = open_watch(k);
 	if (!is_known(k->store))	/* no kubelet can confirm anything meanwhile */
 		k->store->uid[0] = 0;
+	describe_shared_machine(k, control->store_machine);
 	control->store_failure[0] = 0;
 	for (int index = 0; index < STORE_NODES; index++) {
 		if (!is_known(k->store) || is_well(k, index)) {

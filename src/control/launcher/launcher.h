@@ -102,7 +102,7 @@ struct launcher_calls {
 	/* Likewise. OK once the volume that create_volume() will take exists on a machine that has room for the node,
 	 * and none of its peers (placement.h). The place is held for as long as this is called. */
 	int (*reserve_place)(struct launcher *l, struct node *node, uint64_t peers, char *why);
-	/* Called in each pass: looks after the nodes of the control plane's own store, and sets store_failure. */
+	/* Called in each pass: looks after the nodes of the control plane's own store, and reports on them. */
 	void (*maintain_store)(struct launcher *l, struct control *control);
 	/* Keeps this text, a backup of the state, where it outlives the store. E_LIMIT: it is too large. */
 	int (*save_state)(struct launcher *l, const char *text, char *why);

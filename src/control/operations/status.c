@@ -48,7 +48,7 @@ static const char *describe_retained_volume(const struct cluster *cluster, const
 			continue;
 		snprintf(ret_message, CONTROL_WHY_BYTES, "the claim of %s was deleted while it was stopped, and is "
 			 "kept because it may have the last copy of partitions; release it with `release-claim "
-			 "--keep-data` (kubernetes.md, \"A deleted claim\")", node->name);
+			 "--keep-data` (kubernetes-failures.md, \"A deleted claim\")", node->name);
 		return "VOLUME_RETAINED";
 	}
 	return NULL;
@@ -159,8 +159,9 @@ static void report_fatal_machine(struct cluster *cluster, const struct meta *met
 	if (control_now_ms() - cluster->placement_ms < PLACEMENT_INTERVAL_MS)
 		return;
 	cluster->placement_ms = control_now_ms();
-	notices_set(cluster, meta, META_LAUNCHER, META_LAUNCHER_ONE_MACHINE,
-		    placement_describe_fatal_machine(cluster, meta, detail) ? detail : NULL);
+	if (!placement_describe_fatal_machine(cluster, meta, detail))
+		snprintf(detail, sizeof detail, "%s", cluster->control->store_machine);
+	notices_set(cluster, meta, META_LAUNCHER, META_LAUNCHER_ONE_MACHINE, detail[0] ? detail : NULL);
 }
 
 static void report_to_health(struct cluster *cluster, const struct meta *meta)

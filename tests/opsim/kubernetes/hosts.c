@@ -305,7 +305,7 @@ void hosts_check_return(struct machine *m, uint64_t elapsed_ms)
 const char *hosts_find_difference(void)
 {
 	bool is_listed = meta_conf_get(w.truth, "brokers", STR(META_LAUNCHER), META_LAUNCHER_ONE_MACHINE) != NULL;
-	bool is_fatal = false;
+	bool is_fatal = state_store_shares_host();
 
 	for (int i = 0; i < QUORUM_NODES; i++)
 		is_fatal |= w.machines[i].pod.host == w.machines[(i + 1) % QUORUM_NODES].pod.host;

@@ -30,6 +30,7 @@ int hosts_get(enum kube_kind kind, const char *name, json_t **ret_body);
 const char *hosts_explain(const struct machine *m, const struct pod *pod);
 
 /* state_store.c */
+bool state_store_shares_host(void);
 void state_store_step(void);
 void state_store_delete(int collection, const char *name);
 

@@ -17,8 +17,14 @@ static enum store_pod pods[NODES];
 static uint64_t changed_ms, next_change_ms;
 static int wrong_ticks;
 
+bool state_store_shares_host(void)
+{
+	return w.has_store_pods && w.fills_volumes;	/* any third of the seeds would do */
+}
+
 static void set_pod(int index, enum store_pod state)
 {
+	int host = state_store_shares_host() ? index / 2 : index;
 	char name[32];
 
 	snprintf(name, sizeof name, "data-sim-store-%d", index);
@@ -26,8 +32,9 @@ static void set_pod(int index, enum store_pod state)
 	changed_ms = w.now_ms;
 	api_publish(STORE_CLAIMS, name, json_pack("{s:{}, s:{s:s}}", "metadata", "spec", "volumeName", name));
 	api_publish(STORE_PODS, name + strlen("data-"),
-		    json_pack("{s:{s:o, s:i, s:s*}, s:{s:[{s:s, s:s}]}}", "metadata", "uid",
-			      json_sprintf("%d", ++w.serials),
+		    json_pack("{s:{s:o}, s:{s:o, s:i, s:s*}, s:{s:[{s:s, s:s}]}}",
+			      "spec", "nodeName", json_sprintf("system-%d", host),
+			      "metadata", "uid", json_sprintf("%d", ++w.serials),
 			      "deletionGracePeriodSeconds", 1,
 			      "deletionTimestamp", state == POD_TERMINATING ? "now" : NULL,
 			      "status", "conditions", "type", state == POD_UNSCHEDULABLE ? "PodScheduled" : "Ready",
