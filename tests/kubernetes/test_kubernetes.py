@@ -43,7 +43,8 @@ def in_container(pod):
 def run_manual(site, heading, ending="", claim=""):
     """Runs the commands of a section of the manual, but for the installation. They must print what it shows.
     Returns what they print."""
-    section = re.split(r"\n#+ ", (TOP / "docs/kubernetes.md").read_text().split(f"# {heading}\n")[1])[0]
+    pages = "\n".join((TOP / "docs" / page).read_text() for page in ("kubernetes.md", "kubernetes-failures.md"))
+    section = re.split(r"\n#+ ", pages.split(f"# {heading}\n")[1])[0]
     blocks = [block for block in re.findall(r"```sh\n(.*?)```", section, re.DOTALL) if "helm install" not in block]
     script = "".join(blocks).replace("localhost:", "moldau.moldau.svc:").replace(
         "kubectl -n moldau port-forward service/moldau 9080 &", "")
