@@ -48,7 +48,7 @@ src_control_libcontrol_a_SOURCES += %D%/operations/trial.c %D%/operations/trial.
 	%D%/operations/revision.h %D%/operations/lost_machine.c %D%/operations/lost_machine.h
 src_control_libcontrol_a_SOURCES += %D%/store/copies.c %D%/store/copies.h %D%/store/lost_state.c %D%/store/lost_state.h
 src_control_libcontrol_a_SOURCES += %D%/store/copy_format.c %D%/store/copy_format.h %D%/store/lineage.c \
-	%D%/store/lineage.h
+	%D%/store/lineage.h %D%/store/digest.c
 src_control_libcontrol_a_SOURCES += %D%/health.c %D%/health.h %D%/placement.c %D%/placement.h
 src_control_libcontrol_a_SOURCES += %D%/balancing/balancer.c %D%/balancing/balancer.h %D%/balancing/surveyor.c \
 	%D%/balancing/surveyor.h %D%/api/services/rebalancing.c %D%/balancing/history.c %D%/balancing/history.h \

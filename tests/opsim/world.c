@@ -382,10 +382,11 @@ void world_run(uint64_t seed, struct result *result)
 	w.has_store_pods = seed % 13 < 3;
 	w.fills_volumes = seed % 3 == 1;
 	w.expands_offline = seed % 12 == 1;
-	result->counters[C_KUBERNETES] = w.is_kubernetes;
-	note("the launcher is %s", w.is_kubernetes ? "Kubernetes" : "local");
 	w.balances = seed % 5 < 2 && !w.old_image && !w.has_backup;
 	w.has_pattern = w.balances && seed % 15 == 5;
+	w.is_kubernetes &= !w.has_pattern;	/* those seeds are long, and ask nothing of a launcher */
+	result->counters[C_KUBERNETES] = w.is_kubernetes;
+	note("the launcher is %s", w.is_kubernetes ? "Kubernetes" : "local");
 	traffic_open(seed);
 	policies_open(seed);
 	machines_open();

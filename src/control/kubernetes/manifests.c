@@ -24,10 +24,20 @@
 #define QUORUM_VOLUME_GIB 10
 #define SECRET_BYTES_MAX (1u << 20)
 
+/* Returns the new end of the text. Each pass looks every object up by its name, for which snprintf() is too slow. */
+static char *append_at_most(char *end, const char *text, size_t chars_max)
+{
+	end = mempcpy(end, text, strnlen(text, chars_max));
+	*end = 0;
+	return end;
+}
+
 /* The cluster's name as a DNS label that begins with a letter. */
 static const char *format_slug(const char *name, char ret[SLUG_CHARS + 1])
 {
-	snprintf(ret, SLUG_CHARS + 1, "%s%s", name[0] <= '9' ? "c" : "", name);
+	const char *letter = name[0] <= '9' ? "c" : "";
+
+	append_at_most(stpcpy(ret, letter), name, SLUG_CHARS - strlen(letter));
 	for (char *c = ret; *c; c++)
 		*c = (char)(*c == '_' ? '-' : ascii_lower(*c));
 	for (size_t len = strlen(ret); ret[len - 1] == '-';)
@@ -37,9 +47,11 @@ static const char *format_slug(const char *name, char ret[SLUG_CHARS + 1])
 
 const char *manifest_prefix(const struct cluster *cluster, char ret[MANIFEST_NAME_BYTES])
 {
-	char slug[SLUG_CHARS + 1];
+	char *end = ret + strlen(format_slug(cluster->name, ret));
 
-	snprintf(ret, MANIFEST_NAME_BYTES, "%s-%.8s-", format_slug(cluster->name, slug), cluster->id);
+	end = append_at_most(end, "-", 1);
+	end = append_at_most(end, cluster->id, 8);
+	append_at_most(end, "-", 1);
 	return ret;
 }
 
@@ -52,9 +64,10 @@ bool manifest_labels_name_cluster(const json_t *labels, const char *name)
 
 const char *manifest_name(const struct node *node, const char *suffix, char ret[MANIFEST_NAME_BYTES])
 {
-	size_t len = strlen(manifest_prefix(node->cluster, ret));
+	char *end = ret + strlen(manifest_prefix(node->cluster, ret));
 
-	snprintf(ret + len, MANIFEST_NAME_BYTES - len, "%s%s", node->name, suffix);
+	end = append_at_most(end, node->name, sizeof node->name - 1);
+	append_at_most(end, suffix, MANIFEST_NAME_BYTES - 1 - (size_t)(end - ret));
 	return ret;
 }
 

@@ -1,5 +1,8 @@
 /* launcher.c - opens the production launcher of Kubernetes, and tells the invariants what it is asked to do. */
+#include <stdio.h>
+
 #include "control/kubernetes/kubeconfig.h"
+#include "control/store/digest.h"
 #include "kubernetes.h"
 
 static const struct launcher_calls *real;
@@ -35,6 +38,42 @@ int kubernetes_ensure_access(struct launcher *l, struct node *node, bool may_mov
 void kubernetes_measure_volume(struct node *node)
 {
 	(void)node;
+}
+
+/* ---- in place of SHA-256 over sorted JSON, which would take a fifth of the simulator's time ---- */
+
+static uint64_t mix(uint64_t hash, uint64_t value)
+{
+	hash = (hash ^ value) * UINT64_C(0x9e3779b97f4a7c15);
+	return hash ^ hash >> 32;
+}
+
+static uint64_t hash_text(const char *text)
+{
+	uint64_t hash = 1;
+
+	for (; text && *text; text++)
+		hash = mix(hash, (uint8_t)*text);
+	return hash;
+}
+
+static uint64_t hash_value(json_t *value)
+{
+	uint64_t hash = mix(hash_text(json_string_value(value)), value ? json_typeof(value) : JSON_NULL);
+	const char *name;
+	json_t *member;
+	size_t i;
+
+	json_array_foreach(value, i, member)
+		hash = mix(hash, hash_value(member));
+	json_object_foreach(value, name, member)
+		hash += mix(hash_text(name), hash_value(member));
+	return mix(hash, (uint64_t)json_integer_value(value));
+}
+
+void record_digest(const json_t *value, size_t bytes, char *ret)
+{
+	snprintf(ret, 2 * bytes + 1, "%016llx", (unsigned long long)hash_value((json_t *)value));
 }
 
 /* ---- calls that the invariants watch ---- */
