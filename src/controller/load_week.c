@@ -11,6 +11,7 @@
 #include "base/vector.h"
 
 #define TOLERANCE 0.08			/* of a broker's mean load */
+#define PEAK_FACTOR 4			/* times its mean: a broker's load in a peak */
 #define TOTAL_FACTOR 1.25
 #define TODAY_ENTRIES_MAX (1u << 20)	/* those of deleted topics stay until the day ends */
 #define VALUE_MAX 1e18f
@@ -273,9 +274,14 @@ bool load_profiles_differ(const double *a, const double *b, uint32_t brokers_n)
 	return false;
 }
 
-/* Whether each broker's traffic lies between the least and the most that it has in the other profiles. */
-static bool is_within(const double *profile, double *const *others, uint32_t others_n, uint32_t brokers_n)
+/*
+ * Whether each broker's traffic lies between the least and the most that it has in the other profiles. gap is the part
+ * of the day that was not measured. One that hides a peak would make a usual day look quiet, and have replicas copied.
+ */
+static bool is_within(const double *profile, double gap, double *const *others, uint32_t others_n, uint32_t brokers_n)
 {
+	double with_hidden_peak = 1 + gap * (PEAK_FACTOR - 1);
+
 	for (enum balance_measure m = 0; m < BALANCE_BYTES; m++) {	/* logs that only grow would never be */
 		double margin = 0;
 
@@ -285,7 +291,7 @@ static bool is_within(const double *profile, double *const *others, uint32_t oth
 			bool has_lower = false, has_higher = false;
 
 			for (uint32_t k = 0; k < others_n; k++) {
-				has_lower |= others[k][i] <= profile[i] + margin;
+				has_lower |= others[k][i] <= profile[i] * with_hidden_peak + margin;
 				has_higher |= others[k][i] >= profile[i] - margin;
 			}
 			if (!has_lower || !has_higher)
@@ -308,6 +314,7 @@ void load_week_release(struct load_week *week)
 static int64_t choose_first_day(const struct load_week *week, const struct survey *s)
 {
 	double *today = profile_day(&week->today, s), *earlier[LOAD_WEEK_DAYS], *week_before = NULL;
+	double gap = 1 - (double)week->today.measured_ms / (double)week->day_ms;
 	int64_t first_day = week->first_day;
 	uint32_t n = 0;
 
@@ -318,9 +325,9 @@ static int64_t choose_first_day(const struct load_week *week, const struct surve
 		if (i == week->today.number % LOAD_WEEK_DAYS)
 			week_before = earlier[n - 1];
 	}
-	if (week_before && is_within(today, &week_before, 1, s->brokers_n))
+	if (week_before && is_within(today, gap, &week_before, 1, s->brokers_n))
 		first_day = 0;
-	else if (!is_within(today, earlier, n, s->brokers_n))
+	else if (!is_within(today, gap, earlier, n, s->brokers_n))
 		first_day = week->today.number + 1;
 	while (n > 0)
 		mem_free(earlier[--n]);

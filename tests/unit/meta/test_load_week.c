@@ -95,6 +95,23 @@ Test(load_week, a_weekly_batch_has_one_mean_after_eight_days_whenever_it_begins)
 	}
 }
 
+Test(load_week, an_hour_that_is_missed_in_a_batch_makes_no_day_unusual)
+{
+	struct bed b;
+
+	open_bed(&b, 2);
+	for (int day = 1; day <= 10; day++) {
+		pass_hours(&b, 5, 4000);
+		if (day < 10)
+			pass_hours(&b, 1, 4000);
+		else
+			b.now_ms += HOUR_MS;
+		pass_hours(&b, 18, 0);
+	}
+	assert_mean(&b, 7, (6 * 1000 + 5 * 4000 / 23.0) / 7);
+	close_bed(&b);
+}
+
 Test(load_week, a_lasting_change_is_known_after_one_day)
 {
 	struct bed b;
