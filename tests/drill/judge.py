@@ -222,6 +222,13 @@ class Judge:
         self.excused.update(stuck)
         self.apps.start(together)
 
+    def go_on_without_host(self):
+        """KafkaJS repeats its requests on the silent connection for minutes, and cannot even be closed meanwhile."""
+        kafkajs = [app for app in self.apps.wanted() if app.library == "KafkaJS"]
+        self.restart(self.find_stuck([app for app in self.apps.wanted() if app not in kafkajs]))
+        if stuck := self.find_stuck(kafkajs, seconds=5):
+            self.restart_process(stuck)
+
     def wait_for_answers(self, end):
         def is_answered():
             with self.apps.lock:

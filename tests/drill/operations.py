@@ -293,13 +293,8 @@ def kill_quorum_leader(drill):
 @operation(HOSTS + KAFKA, Effect.FAILURE)
 def lose_host(drill):
     """A host is lost, and replaced"""
-    site, judge = begin_on_broker(drill), drill.judge
-    with site.losing_host(BROKER):
-        # KafkaJS repeats its requests on the silent connection for minutes, and cannot even be closed meanwhile.
-        kafkajs = [app for app in drill.apps.wanted() if app.library == "KafkaJS"]
-        judge.restart(judge.find_stuck([app for app in drill.apps.wanted() if app not in kafkajs]))
-        if stuck := judge.find_stuck(kafkajs, seconds=5):
-            judge.restart_process(stuck)
+    with begin_on_broker(drill).losing_host(BROKER):
+        drill.judge.go_on_without_host()
 
 
 # ---- topics ----

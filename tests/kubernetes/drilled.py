@@ -34,7 +34,7 @@ def judged_by_applications(cluster, effect):
         judge.prepare_newcomers(TOPICS)
         judge.begin()
         judge.start_newcomers()
-        yield
+        yield judge
         rows, faults = judge.finish(effect)
         for line in summarize(rows):
             say(line)

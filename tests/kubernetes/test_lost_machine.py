@@ -49,7 +49,7 @@ def store_is_whole(metal):
                for condition in pod["status"].get("conditions", []) if condition["type"] == "Ready") == 3
 
 
-def lose_machine(site, metal, cluster, spares):
+def lose_machine(site, metal, cluster, spares, judge):
     """Returns the ids of the pods that served before the machine came back."""
     bootstrap = cluster.bootstrap()
     old = [name for name, machine in claims(metal).items() if machine == LOST]
@@ -59,6 +59,7 @@ def lose_machine(site, metal, cluster, spares):
     lost_at = time.monotonic()
     metal.wait("health says so", lambda: "cannot be scheduled" in problems_of(cluster).get("node_waits", ""))
     assert [name for name, machine in claims(metal).items() if machine == LOST] == old, "no machine has room yet"
+    judge.go_on_without_host()
     kubectl("uncordon", *spares)
     for node in ("broker-2", "quorum-2"):
         cluster.wait_for_operation("UPDATE_COMPLETE", node, "the machine of the old one is gone")
@@ -87,8 +88,8 @@ def test_a_broker_a_quorum_node_and_a_node_of_the_store_are_replaced_with_their_
     cluster = metal.create("shop", KafkaVersion=KAFKA_VERSION).wait_until_well()
     load = Load(metal, cluster.bootstrap(), topic="ledger")
     load.wait_for_progress()
-    with judged_by_applications(cluster, Effect.FAILURE):
-        pods = lose_machine(site, metal, cluster, spares)
+    with judged_by_applications(cluster, Effect.FAILURE) as judge:
+        pods = lose_machine(site, metal, cluster, spares, judge)
     load.verify()
     assert {pod["metadata"]["uid"] for pod in cluster.wait_until_well().objects("pods")} == pods
     cluster.delete()
