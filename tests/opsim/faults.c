@@ -1,4 +1,7 @@
 /* faults.c - what goes wrong. A seed has a random subset of the kinds. */
+#include <string.h>
+
+#include "base/assert.h"
 #include "world.h"
 
 static uint64_t choose_duration_ms(uint64_t usual_max_ms)
@@ -279,21 +282,36 @@ static const struct fault {
 	{ "broken links", break_links, C_LINKS, true },
 };
 
+static bool inject_fault(const struct fault *fault, struct machine *m)
+{
+	if (m->volume == 0 || !fault->inject(m))
+		return false;
+	note("FAULT: %s (%s)", fault->name, m->name);
+	if (fault->counter != C_N)
+		count(fault->counter);
+	if (fault->disturbs)
+		w.disturbed_ms = w.now_ms;
+	return true;
+}
+
 void faults_inject(void)
 {
 	for (int attempt = 0; attempt < 20; attempt++) {
 		uint32_t kind = rng_below(&w.rng, sizeof faults / sizeof faults[0]);
 		struct machine *m = &w.machines[rng_below(&w.rng, MACHINES)];
 
-		if (!(w.fault_mask >> kind & 1) || m->volume == 0 || !faults[kind].inject(m))
-			continue;
-		note("FAULT: %s (%s)", faults[kind].name, m->name);
-		if (faults[kind].counter != C_N)
-			count(faults[kind].counter);
-		if (faults[kind].disturbs)
-			w.disturbed_ms = w.now_ms;
-		return;
+		if ((w.fault_mask >> kind & 1) && inject_fault(&faults[kind], m))
+			return;
 	}
+}
+
+void faults_inject_named(const char *name, struct machine *m)
+{
+	size_t kind = 0;
+
+	while (strcmp(faults[kind].name, name) != 0)
+		must(++kind < sizeof faults / sizeof faults[0]);
+	inject_fault(&faults[kind], m);
 }
 
 static void step_volume(const struct machine *m, struct volume *volume)

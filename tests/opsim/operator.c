@@ -199,6 +199,12 @@ static int choose_volume_size(void)
 	return (w.fills_volumes ? (int)spec_get_volume_size(cluster_get_spec(w.cluster)) : 1000) + ++w.serials;
 }
 
+void operator_upgrade(void)
+{
+	if (update("/software", json_object()))
+		w.old_image = false;
+}
+
 static void begin_random_update(void)
 {
 	static const char *const types[] = { "kafka.m5.large", "kafka.m5.xlarge", "kafka.m5.2xlarge",
@@ -223,8 +229,8 @@ static void begin_random_update(void)
 	else if (kind == 11)
 		update("/rebalancing", json_pack("{s:{s:s}}", "rebalancing", "status",
 						 random_percent(70) ? "ACTIVE" : "PAUSED"));
-	else if (update("/software", json_object()))
-		w.old_image = false;
+	else
+		operator_upgrade();
 }
 
 void operator_act(void)

@@ -31,6 +31,8 @@ static struct {
 void policies_open(uint64_t seed)
 {
 	rng_init(&policies.rng, ~seed);
+	if (seed >= INCIDENT_SEEDS)
+		return;
 	policies.drains = w.is_kubernetes && rng_below(&policies.rng, 4) > 0;
 	policies.cordons = !w.has_backup && rng_below(&policies.rng, 3) == 0;
 	policies.has_admission = w.is_kubernetes && rng_below(&policies.rng, 2) > 0;
@@ -130,6 +132,12 @@ static void step_drain(struct machine *m)
 	policies.drained = NULL;
 }
 
+void policies_begin_drain(struct machine *m)
+{
+	policies.drained = m;
+	policies.drain_end_ms = w.now_ms + DRAIN_PATIENCE_MS;
+}
+
 static void begin_event(void)
 {
 	struct machine *m = &w.machines[rng_below(&policies.rng, MACHINES)];
@@ -150,8 +158,7 @@ static void begin_event(void)
 			policies.image = policies.template;
 		control_crash(rng_below(&policies.rng, 3 * SECOND));
 	} else if (policies.drains && !policies.drained && m->pod.uid) {
-		policies.drained = m;
-		policies.drain_end_ms = w.now_ms + DRAIN_PATIENCE_MS;
+		policies_begin_drain(m);
 	}
 }
 
@@ -200,6 +207,12 @@ const char *policies_image(void)
 
 	snprintf(name, sizeof name, "%d", policies.image);
 	return name;
+}
+
+void policies_break_image(void)
+{
+	policies.image = CRASHES;
+	(void)policies_image();		/* the launcher has that text */
 }
 
 void policies_correct_image(void)

@@ -365,10 +365,8 @@ static void run_faults(void)
 	faults_end();
 }
 
-void world_run(uint64_t seed, struct result *result)
+static void choose_kind_of_run(uint64_t seed)
 {
-	w = (struct world){ .result = result, .now_ms = SECOND };
-	rng_init(&w.rng, seed);
 	w.is_kubernetes = random_percent(50);
 	w.old_image = random_percent(25);
 	w.fault_mask = (uint32_t)rng_next(&w.rng) & (random_percent(50) ? (uint32_t)rng_next(&w.rng) : UINT32_MAX);
@@ -385,6 +383,15 @@ void world_run(uint64_t seed, struct result *result)
 	w.balances = seed % 5 < 2 && !w.old_image && !w.has_backup;
 	w.has_pattern = w.balances && seed % 15 == 5;
 	w.is_kubernetes &= !w.has_pattern;	/* those seeds are long, and ask nothing of a launcher */
+	if (seed >= INCIDENT_SEEDS)
+		incidents_open(seed);
+}
+
+void world_run(uint64_t seed, struct result *result)
+{
+	w = (struct world){ .result = result, .now_ms = SECOND };
+	rng_init(&w.rng, seed);
+	choose_kind_of_run(seed);
 	result->counters[C_KUBERNETES] = w.is_kubernetes;
 	note("the launcher is %s", w.is_kubernetes ? "Kubernetes" : "local");
 	traffic_open(seed);
@@ -419,7 +426,10 @@ void world_run(uint64_t seed, struct result *result)
 		world_run_until(overload_begin());
 		overload_end();
 	}
-	run_faults();
+	if (seed >= INCIDENT_SEEDS)
+		incidents_run();
+	else
+		run_faults();
 	settle();
 	traffic_check_rest();
 	if (w.fills_volumes) {

@@ -314,11 +314,13 @@ void policies_set_budget(bool is_broker, int min_available);
 /* By a control plane that knows all nodes. */
 void policies_note_budgets_tended(void);
 bool policies_allow_eviction(const struct machine *m);
+void policies_begin_drain(struct machine *m);
 bool policies_admit_pod(void);
 /* The number of the operator's present pod template. */
 int policies_template(void);
 /* The operator's present image. */
 const char *policies_image(void);
+void policies_break_image(void);
 void policies_correct_image(void);
 void policies_correct_template(void);
 bool policies_is_bad_image(const char *image);
@@ -333,8 +335,15 @@ const char *policies_find_difference(void);
 
 /* faults.c */
 void faults_inject(void);
+/* By its name in the trace. Nothing happens if it is not possible now. */
+void faults_inject_named(const char *name, struct machine *m);
 void faults_step(void);
 void faults_end(void);
+
+/* incidents.c */
+#define INCIDENT_SEEDS 1000000
+void incidents_open(uint64_t seed);
+void incidents_run(void);
 
 /* overload.c */
 /* Returns when it is over. */
@@ -404,6 +413,7 @@ void operator_set_auto_scaling(void);
 void operator_create_cluster(void);
 void operator_make_cluster_old(void);
 void operator_create_topics(void);
+void operator_upgrade(void);
 void operator_act(void);
 /* After the faults: what the manual asks of an operator. True: there was something to do. */
 bool operator_repair(void);
