@@ -56,6 +56,20 @@ static void adopt_published_ports(struct node *node, const struct meta_broker *b
 				published_adopt_port(node, listener_types[which].port, broker->ep[i].port);
 }
 
+/* An update that has begun before this broker was known would otherwise complete without it. */
+static void include_in_update(struct node *node)
+{
+	struct operation *update = update_find_running(node->cluster);
+
+	if (!update || update_is_reverted(update))
+		return;
+	if (!update_changes_settings(update) && update->type != &operation_upgrade_software)
+		return;
+	update_add_restart(update, node);
+	if (!operation_get_spec_after(update))	/* the others are stale already */
+		node_mark_stale(node, true);
+}
+
 /* meta is NULL unless the cluster is published. */
 static bool adopt_broker(struct cluster *cluster, const struct meta *meta, char *why)
 {
@@ -76,6 +90,7 @@ static bool adopt_broker(struct cluster *cluster, const struct meta *meta, char 
 	}
 	node_mark_volume_served(node, true);
 	monitor_add_node(node);
+	include_in_update(node);
 	set_in_specs(cluster, "numberOfBrokerNodes", json_integer(node->id));
 	snprintf(why, CONTROL_WHY_BYTES, "it has %s", node->name);
 	log_change(cluster, why);
