@@ -148,6 +148,20 @@ static bool is_next_claim_unused(struct launcher *l, const struct node *node)
 	return node->serving && !record_get(claim, "spec.volumeName");
 }
 
+/*
+ * The machine has returned just as the StatefulSet was given the next claim. Left so, it would start its next pod on
+ * that empty volume.
+ */
+static void take_back_move(struct launcher *l, const struct node *node, char *why)
+{
+	const json_t *set = find_object(l, node, KUBE_STATEFUL_SET, "");
+
+	if (!node->process.running || record_int(set, "spec.replicas") == 0)
+		return;
+	if (!is_planned_on_current_claim(l, node) && kubernetes_pod_holds_volume(l, node))
+		kube_ensure(&kubernetes_of(l)->objects, KUBE_STATEFUL_SET, manifest_kept_stateful_set(set, node), why);
+}
+
 void kubernetes_release_unused_place(struct launcher *l, struct node *node)
 {
 	struct kubernetes_node *state = node->launcher_data;
@@ -158,6 +172,7 @@ void kubernetes_release_unused_place(struct launcher *l, struct node *node)
 		return;
 	}
 	state->unusable_place_ms = 0;
+	take_back_move(l, node, why);
 	if (remove_placeholder(l, node, why) == OK && is_next_claim_unused(l, node))
 		kubernetes_delete_volume(l, node, node_get_volume(node) + 1, why);
 }
