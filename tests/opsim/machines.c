@@ -212,12 +212,15 @@ static void step_process(struct machine *m)
 
 void pod_delete(struct machine *m, uint64_t grace_ms)
 {
-	if (!m->pod.uid || (m->pod.deleting && m->pod.due_ms <= w.now_ms + grace_ms))
+	int grace_s = (int)(grace_ms / SECOND);
+
+	if (!m->pod.uid || (m->pod.deleting && m->pod.grace_s <= grace_s))
 		return;
 	note("the pod of %s is deleted", m->name);
+	if (!m->pod.deleting || m->pod.due_ms > w.now_ms + grace_ms)
+		m->pod.due_ms = w.now_ms + grace_ms;
 	m->pod.deleting = true;
-	m->pod.grace_s = (int)(grace_ms / SECOND);
-	m->pod.due_ms = w.now_ms + grace_ms;
+	m->pod.grace_s = grace_s;
 }
 
 void pod_remove(struct machine *m)
