@@ -134,10 +134,12 @@ static void kill_beside_bad_disk(const struct victims *v)
 	process_end(v->other_broker, false);
 }
 
-static const struct incident {
+struct incident {
 	void (*begin)(const struct victims *v);
 	bool is_on_kubernetes;
-} incidents[] = {
+};
+
+static const struct incident incidents[] = {
 	{ maintain_machine, true },
 	{ lose_machine_beside_lagging_broker, true },
 	{ drain_beside_lost_machine, true },
@@ -149,7 +151,8 @@ static const struct incident {
 	{ corrupt_last_copy, false },
 	{ crash_on_any_volume, false },
 	{ kill_beside_bad_disk, false },
-}, *incident;
+};
+static const struct incident *incident;
 
 void incidents_open(uint64_t seed)
 {
