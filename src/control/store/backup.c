@@ -418,8 +418,8 @@ bool backup_restore(struct loop_os *loop, const struct store_address *store, jso
 	if (succeeded)
 		succeeded = write_last_batch(&s, records);
 	if (succeeded) {
-		report("restored", backup);
 		report_logins(records);
+		report("restored", backup);	/* scripts read the last line */
 	}
 	q_close(s.client);
 	json_decref(s.batch);
