@@ -517,6 +517,8 @@ static const char *find_machine_difference(struct machine *m)
 		return m->process.state != PROCESS_NONE || machine_volume(m)->serial ? "is left behind" : NULL;
 	if (!machine_works(m))
 		return "does not work";
+	if (m->process.has_too_little_memory)
+		return "will run out of memory";
 	if (machine_volume(m)->terminating)
 		return "stays on a deleted claim";
 	if (w.is_kubernetes && record_int(node->record, "volume") != m->process.volume)
