@@ -83,20 +83,24 @@ enum budget_plan { BUDGET_OPEN, BUDGET_KEEP, BUDGET_CLOSE };
  */
 static inline enum budget_plan plan_budget(const struct cluster *cluster, enum node_kind kind)
 {
-	enum budget_plan plan = BUDGET_OPEN;
+	bool has_unknown_node = false, has_serving_node = false;
 
 	for (const struct node *node = cluster->nodes; node; node = node->next) {
 		if (node->kind != kind)
 			continue;
 		if (node->is_out_of_sync && node->serving && !node->process.is_unready)
 			return BUDGET_CLOSE;
+		has_serving_node |= node->serving;
 		if (!plan_is_counted_in_vain(node))
 			continue;
 		if (plan_knows_node(node))
 			return BUDGET_CLOSE;
-		plan = BUDGET_KEEP;
+		has_unknown_node = true;
 	}
-	return plan;
+	if (!has_unknown_node)
+		return BUDGET_OPEN;
+	/* Once its peers have responded, a node that is silent may be on a machine that was lost just before. */
+	return has_serving_node ? BUDGET_CLOSE : BUDGET_KEEP;
 }
 
 /* For how long no stop is planned after so many refusals in a row. */
