@@ -33,17 +33,30 @@ static int compare_partitions(const struct survey_partition *a, const struct sur
 	return order != 0 ? order : (a->index > b->index) - (a->index < b->index);
 }
 
+/* Between the broker's two reports; 0 if it has not made both. */
+static uint64_t measure_interval_ms(const struct survey *earlier, const struct survey *s, int32_t broker_id)
+{
+	const struct survey_broker *then = survey_find_broker(earlier, broker_id);
+	const struct survey_broker *now = survey_find_broker(s, broker_id);
+
+	if (!then || !now || then->measured_ms <= 0 || now->measured_ms <= then->measured_ms)
+		return 0;
+	return (uint64_t)(now->measured_ms - then->measured_ms);
+}
+
 /* By the leader's own clock, so that a survey may take any time. 0: the counters cannot be compared. */
 static uint64_t elapsed_ms(const struct survey *earlier, const struct survey_partition *was, const struct survey *s,
 			   const struct survey_partition *p)
 {
-	const struct survey_broker *then = survey_find_broker(earlier, p->leader);
-	const struct survey_broker *now = survey_find_broker(s, p->leader);
+	uint64_t ms = measure_interval_ms(earlier, s, p->leader);
+	uint64_t former_leaders_ms = measure_interval_ms(earlier, s, was->leader);
 
-	if (!then || !now || then->measured_ms <= 0 || now->measured_ms <= then->measured_ms ||
-	    was->reporters != p->reporters || was->bytes_in > p->bytes_in || was->bytes_out > p->bytes_out)
+	if (was->reporters != p->reporters || was->bytes_in > p->bytes_in || was->bytes_out > p->bytes_out)
 		return 0;
-	return (uint64_t)(now->measured_ms - then->measured_ms);
+	/* After a slow survey, two leaders have counted for different times, and the rate would be far off. */
+	if (2 * min(ms, former_leaders_ms) < max(ms, former_leaders_ms))
+		return 0;
+	return ms;
 }
 
 static uint64_t rate_of(uint64_t bytes, uint64_t ms)
