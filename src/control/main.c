@@ -718,6 +718,17 @@ static int stop_clusters(struct daemon *d, char *why)
 	return EXIT_SUCCESS;
 }
 
+/* A service that names no key would otherwise write copies which the key that the operator has kept does not open. */
+static void keep_key_as_default(const char *key_file)
+{
+	char *key = access(DEFAULT_KEY_FILE, F_OK) != 0 ? file_read_text(key_file, NULL) : NULL;
+
+	if (key && fs_ensure_file(DEFAULT_KEY_FILE, key, 0600) != OK)
+		log_os("control", LOG_OS_WARN, "cannot write " DEFAULT_KEY_FILE, strerror(errno),
+		       "Set backup-key-file for the service too.");
+	mem_free(key);
+}
+
 static bool restore_state(struct daemon *d, char *why)
 {
 	const struct options *o = &d->options;
@@ -727,6 +738,8 @@ static bool restore_state(struct daemon *d, char *why)
 				      copies_fetch(d->loop, d->tiered_storage, &request, why);
 	bool succeeded = backup && backup_restore(d->loop, &d->store_address, backup, why);
 
+	if (succeeded && o->backup_key_file && !o->store)
+		keep_key_as_default(o->backup_key_file);
 	json_decref(backup);
 	return succeeded;
 }

@@ -96,17 +96,27 @@ static json_t *compute_digest(const json_t *records)
 	return json_string(hex);
 }
 
-static void report(const char *verb, const json_t *backup)
+static size_t count_records(const json_t *backup, enum store_table table)
 {
-	size_t counts[STORE_TABLES_N + 1] = { 0 };
 	const char *path;
 	json_t *record;
+	size_t n = 0;
 
 	json_object_foreach(record_get(backup, "records"), path, record)
-		counts[find_table(path)]++;
+		n += find_table(path) == table;
+	return n;
+}
+
+size_t backup_count_clusters(const json_t *backup)
+{
+	return count_records(backup, STORE_CLUSTERS);
+}
+
+static void report(const char *verb, const json_t *backup)
+{
 	fprintf(stderr, "%s the state of %s: clusters %zu, access keys %zu, secrets %zu, configurations %zu\n", verb,
-		record_text(backup, "creationTime"), counts[STORE_CLUSTERS], counts[STORE_KEYS], counts[STORE_SECRETS],
-		counts[STORE_CONFIGURATIONS]);
+		record_text(backup, "creationTime"), backup_count_clusters(backup), count_records(backup, STORE_KEYS),
+		count_records(backup, STORE_SECRETS), count_records(backup, STORE_CONFIGURATIONS));
 }
 
 /* ---- backup ---- */

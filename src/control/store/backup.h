@@ -23,5 +23,7 @@ bool backup_must_wait_for(const json_t *cluster);
 json_t *backup_load(const char *path, char *why);
 /* A new object: the backup that has these records. */
 json_t *backup_wrap_records(json_t *records);
+/* backup may be NULL. */
+size_t backup_count_clusters(const json_t *backup);
 
 #endif

@@ -55,8 +55,9 @@ struct copier {
 	struct store_entry page[PAGE_ENTRIES];
 	int64_t sequence;		/* the highest that was listed */
 	json_t *listed;			/* the keys, oldest first */
-	json_t *marks;			/* that were listed, by name */
+	json_t *states;			/* of the last listing (lineage.h) */
 	uint64_t look_ms;
+	uint64_t renewal_ms, renewal_pause_ms;	/* see renew_outlived_copy() */
 	bool is_origin_marked;
 };
 
@@ -211,6 +212,26 @@ static void update_copy(struct copier *c)
 
 /* ---- the bucket: list, put, and delete the oldest ---- */
 
+/* To `states`, as lineage.h describes. A listing has the newest copy last. */
+static void add_entry(json_t *states, const struct store_entry *entry)
+{
+	const char *id = entry->key + strlen(PREFIX);
+	json_int_t sequence = copy_parse_sequence(entry->key);
+	size_t id_len = strcspn(id, "/");
+
+	if (!id[id_len] || entry->bytes > COPY_BYTES_MAX)
+		return;
+	if (!json_object_getn(states, id, id_len))
+		json_object_setn_new(states, id, id_len, json_object());
+	json_t *state = json_object_getn(states, id, id_len);
+
+	if (sequence > 0)
+		json_object_update_new(state, json_pack("{s:s, s:I, s:I}", "key", entry->key, "sequence", sequence,
+							"bytes", (json_int_t)entry->bytes));
+	else if (strchr(id + id_len, '-'))
+		json_object_set_new(state, id + id_len + 1, json_true());
+}
+
 static void submit(struct copier *c, struct store_op op)
 {
 	c->op = op;
@@ -283,32 +304,41 @@ static void on_marked(struct store_op *op, int err)
 	c->look_ms = 0;
 }
 
-static void put_mark(struct copier *c, const char *state_id, const char *kind, const char *restored_id)
+static void put_mark(struct copier *c, const char *state_id, const char *mark)
 {
 	static uint8_t content[] = { '\n' };
 
-	snprintf(c->key, sizeof c->key, PREFIX "%.36s/%s%.64s", state_id, kind, restored_id);
+	snprintf(c->key, sizeof c->key, PREFIX "%.36s/%s", state_id, mark);
 	submit(c, (struct store_op){ .action = STORE_PUT, .key = c->key, .done = on_marked,
 				     .put = { .file = -1, .memory = content, .memory_len = sizeof content } });
 }
 
+/* Shows that this control plane lives. The pauses double, or two that both live would fill the bucket with marks. */
+static void renew_outlived_copy(struct copier *c)
+{
+	if (!c->text || control_now_ms() < c->renewal_ms || !lineage_is_rehearsal(c->states, get_state_id(c->control)))
+		return;
+	c->renewal_pause_ms = 2 * c->renewal_pause_ms + LOOK_INTERVAL_MS;
+	c->renewal_ms = control_now_ms() + c->renewal_pause_ms;
+	mark_as_due(&c->bucket);
+}
+
 static void put_next_object(struct copier *c)
 {
-	const char *origin = authority_get_restored_from(certificates_server_record(c->control)), *mark;
-	json_t *value;
+	const char *origin = authority_get_restored_from(certificates_server_record(c->control));
+	const char *id = get_state_id(c->control);
+	char mark[LINEAGE_MARK_BYTES];
 
 	if (origin[0] && !c->is_origin_marked) {
-		put_mark(c, origin, LINEAGE_RESTORED, get_state_id(c->control));
+		snprintf(mark, sizeof mark, LINEAGE_RESTORED "%.36s", id);
+		put_mark(c, origin, mark);
 		return;
 	}
-	json_object_foreach(c->marks, mark, value) {
-		const char *restored_id = lineage_read_mark(c->marks, mark);
-
-		if (restored_id) {
-			put_mark(c, get_state_id(c->control), LINEAGE_OUTLIVED, restored_id);
-			return;
-		}
+	if (lineage_find_due_mark(c->states, id, mark)) {
+		put_mark(c, id, mark);
+		return;
 	}
+	renew_outlived_copy(c);
 	if (c->bucket.due_ms > 0)
 		put_copy(c);
 	else
@@ -326,10 +356,10 @@ static void on_listed(struct store_op *op, int err)
 	for (uint32_t i = 0; i < op->list.ret_n; i++) {
 		int64_t sequence = copy_parse_sequence(c->page[i].key);
 
-		if (sequence > 0)
-			json_array_append_new(c->listed, json_string(c->page[i].key));
-		else
-			json_object_set_new(c->marks, c->page[i].key + strlen(c->prefix), json_true());
+		add_entry(c->states, &c->page[i]);
+		if (sequence == 0 || strncmp(c->page[i].key, c->prefix, strlen(c->prefix)) != 0)
+			continue;
+		json_array_append_new(c->listed, json_string(c->page[i].key));
 		if (sequence > c->sequence)
 			c->sequence = sequence;
 	}
@@ -345,10 +375,10 @@ static void begin_upload(struct copier *c)
 {
 	c->is_busy = true;
 	json_array_clear(c->listed);
-	json_object_clear(c->marks);
+	json_object_clear(c->states);
 	c->look_ms = control_now_ms() + LOOK_INTERVAL_MS;
 	snprintf(c->prefix, sizeof c->prefix, PREFIX "%.36s/", get_state_id(c->control));
-	submit(c, (struct store_op){ .action = STORE_LIST, .key = c->prefix, .done = on_listed,
+	submit(c, (struct store_op){ .action = STORE_LIST, .key = PREFIX, .done = on_listed,
 				     .list = { .entries = c->page, .cap = PAGE_ENTRIES } });
 }
 
@@ -418,7 +448,7 @@ void copies_start(struct control *control, const char *key_file, const char *roo
 	if (!c.objects && !control->launcher->calls->save_state)
 		return;
 	c.listed = json_array();
-	c.marks = json_object();
+	c.states = json_object();
 	on_timer(&c.timer);
 }
 
@@ -450,25 +480,6 @@ static bool run_request(struct reader *r, struct store_op *op)
 	return r->err == OK;
 }
 
-static void add_entry(json_t *states, const struct store_entry *entry)
-{
-	const char *id = entry->key + strlen(PREFIX);
-	size_t id_len = strcspn(id, "/");
-
-	if (!id[id_len] || entry->bytes > COPY_BYTES_MAX)
-		return;
-	if (!json_object_getn(states, id, id_len))
-		json_object_setn_new(states, id, id_len, json_object());
-	json_t *state = json_object_getn(states, id, id_len);
-
-	if (copy_parse_sequence(entry->key) > 0)
-		json_object_update_new(state,
-				       json_pack("{s:s, s:I}", "key", entry->key, "bytes", (json_int_t)entry->bytes));
-	else if (strchr(id + id_len, '-'))
-		json_object_set_new(state, id + id_len + 1, json_true());
-}
-
-/* Fills `states` as lineage.h describes. */
 static bool list_states(struct reader *r, json_t *states)
 {
 	struct store_entry *page = mem_alloc(PAGE_ENTRIES * sizeof *page);
@@ -484,28 +495,6 @@ static bool list_states(struct reader *r, json_t *states)
 	}
 	mem_free(page);
 	return is_listed;
-}
-
-static const json_t *choose_state(json_t *states, const char *wanted, char *why)
-{
-	const char *chosen = lineage_choose(states, wanted), *id;
-	char others[CONTROL_WHY_BYTES - 100] = "";
-	json_t *state;
-
-	json_object_foreach(states, id, state)
-		if (record_get(state, "key") && !(chosen && strcmp(id, chosen) == 0))
-			snprintf(others + strlen(others), sizeof others - strlen(others), " %.40s", id);
-	if (chosen && others[0])
-		fprintf(stderr, "taking the state %.40s; for another one, give " LINEAGE_EXACT "ID with one of:%s\n",
-			chosen, others);
-	if (chosen)
-		return json_object_get(states, chosen);
-	if (others[0])
-		snprintf(why, CONTROL_WHY_BYTES,
-			 "give restore-from-bucket one of the states that the bucket has below " PREFIX ":%s", others);
-	else
-		snprintf(why, CONTROL_WHY_BYTES, "the bucket has no copy below " PREFIX);
-	return NULL;
 }
 
 static json_t *unseal(const struct store_op *op, const struct copy_request *request, char *why)
@@ -534,13 +523,79 @@ static json_t *download_copy(struct reader *r, const json_t *copy, const struct 
 	return backup;
 }
 
+/* So that the operator can choose. Returns how many there are. */
+static int print_states(struct reader *r, json_t *states, const struct copy_request *request)
+{
+	const char *id;
+	json_t *state;
+	int printed = 0;
+
+	json_object_foreach(states, id, state) {
+		if (!record_get(state, "key"))
+			continue;
+		json_t *backup = download_copy(r, state, request);
+
+		if (backup)
+			fprintf(stderr, "  %.36s  last copied at %.24s, with %zu cluster(s)%s\n", id,
+				record_text(backup, "creationTime"), backup_count_clusters(backup),
+				lineage_find_origin(states, id) ? ", restored from another" : "");
+		else
+			fprintf(stderr, "  %.36s  cannot be opened with this key\n", id);
+		json_decref(backup);
+		printed++;
+	}
+	return printed;
+}
+
+/* An origin that was stopped during a rehearsal, or that runs release 0.7.0, has written no mark. */
+static bool may_be_rehearsal(struct reader *r, const json_t *backup, const json_t *origin,
+			     const struct copy_request *request)
+{
+	json_t *original = download_copy(r, origin, request);
+	bool has_gone_on = strcmp(record_text(original, "creationTime"), record_text(backup, "creationTime")) > 0;
+	bool is_cleaned_up = backup_count_clusters(backup) == 0 && backup_count_clusters(original) > 0;
+
+	json_decref(original);
+	return has_gone_on || is_cleaned_up;
+}
+
+static json_t *ask_for_state(struct reader *r, json_t *states, const struct copy_request *request)
+{
+	if (print_states(r, states, request) > 0)
+		snprintf(r->why, CONTROL_WHY_BYTES, "give restore-from-bucket one of the states that the bucket has "
+						    "below " PREFIX ", which are listed above, as " LINEAGE_EXACT "ID");
+	else
+		snprintf(r->why, CONTROL_WHY_BYTES, "the bucket has no copy below " PREFIX);
+	return NULL;
+}
+
+static json_t *fetch_wanted_state(struct reader *r, json_t *states, const struct copy_request *request)
+{
+	const char *id = lineage_choose(states, request->state_id);
+
+	if (!id)
+		return ask_for_state(r, states, request);
+	const json_t *origin = json_object_get(states, lineage_find_origin(states, id));
+	json_t *backup = download_copy(r, json_object_get(states, id), request);
+	bool is_named = strstr(request->state_id, id) != NULL;
+
+	if (!backup || is_named || json_object_size(states) == 1)
+		return backup;
+	if (origin && may_be_rehearsal(r, backup, origin, request)) {
+		json_decref(backup);
+		return ask_for_state(r, states, request);
+	}
+	print_states(r, states, request);
+	fprintf(stderr, "taking the state %.36s; for another one, give " LINEAGE_EXACT "ID\n", id);
+	return backup;
+}
+
 json_t *copies_fetch(struct loop_os *loop, struct tiered_storage *tiered, const struct copy_request *request, char *why)
 {
 	tiered_storage_start(tiered, loop);
 	struct reader r = { .loop = loop, .objects = tiered_storage_open_bucket(tiered), .why = why };
 	json_t *states = json_object();
-	const json_t *copy = list_states(&r, states) ? choose_state(states, request->state_id, why) : NULL;
-	json_t *backup = copy ? download_copy(&r, copy, request) : NULL;
+	json_t *backup = list_states(&r, states) ? fetch_wanted_state(&r, states, request) : NULL;
 
 	json_decref(states);
 	return backup;

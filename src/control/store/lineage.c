@@ -5,36 +5,69 @@
 
 #include "base/strings.h"
 
-static bool has_mark(const json_t *state, const char *kind, const char *id)
-{
-	char name[128];
-
-	snprintf(name, sizeof name, "%s%.64s", kind, id);
-	return json_object_get(state, name) != NULL;
-}
-
 static bool has_copy(const json_t *states, const char *id)
 {
 	return json_object_get(json_object_get(states, id), "key") != NULL;
 }
 
-const char *lineage_read_mark(const json_t *state, const char *mark)
+const char *lineage_find_origin(json_t *states, const char *id)
 {
-	struct str id = str_of(mark);
+	char mark[LINEAGE_MARK_BYTES];
+	const char *other;
+	json_t *state;
 
-	if (!str_skip_prefix(&id, LINEAGE_RESTORED) || has_mark(state, LINEAGE_OUTLIVED, id.p))
-		return NULL;
-	return id.p;
+	snprintf(mark, sizeof mark, LINEAGE_RESTORED "%.36s", id);
+	json_object_foreach(states, other, state)
+		if (has_copy(states, other) && json_object_get(state, mark))
+			return other;
+	return NULL;
 }
 
-static bool has_origin(json_t *states, const char *id)
+static bool is_restored_from(json_t *states, const char *id, const char *origin)
+{
+	return has_copy(states, id) && str_is(str_of(lineage_find_origin(states, id)), origin);
+}
+
+static const char *format_outlived_mark(const json_t *states, const char *id, char ret[LINEAGE_MARK_BYTES])
+{
+	json_int_t sequence = json_integer_value(json_object_get(json_object_get(states, id), "sequence"));
+
+	snprintf(ret, LINEAGE_MARK_BYTES, LINEAGE_OUTLIVED "%.36s-%lld", id, (long long)sequence);
+	return ret;
+}
+
+bool lineage_is_rehearsal(json_t *states, const char *id)
+{
+	const json_t *origin = json_object_get(states, lineage_find_origin(states, id));
+	char mark[LINEAGE_MARK_BYTES];
+
+	return json_object_get(origin, format_outlived_mark(states, id, mark)) != NULL;
+}
+
+static bool was_ever_outlived(json_t *origin, const char *id)
+{
+	char prefix[LINEAGE_MARK_BYTES];
+	const char *mark;
+	json_t *value;
+
+	snprintf(prefix, sizeof prefix, LINEAGE_OUTLIVED "%.36s-", id);
+	json_object_foreach(origin, mark, value)
+		if (str_has_prefix(str_of(mark), str_of(prefix)))
+			return true;
+	return false;
+}
+
+bool lineage_find_due_mark(json_t *states, const char *id, char ret[LINEAGE_MARK_BYTES])
 {
 	const char *other;
 	json_t *state;
 
-	json_object_foreach(states, other, state)
-		if (has_copy(states, other) && has_mark(state, LINEAGE_RESTORED, id))
-			return true;
+	json_object_foreach(states, other, state) {
+		if (!is_restored_from(states, other, id) || lineage_is_rehearsal(states, other))
+			continue;
+		format_outlived_mark(states, other, ret);
+		return true;
+	}
 	return false;
 }
 
@@ -44,7 +77,7 @@ static const char *find_only_original(json_t *states)
 	json_t *state;
 
 	json_object_foreach(states, id, state) {
-		if (!has_copy(states, id) || has_origin(states, id))
+		if (!has_copy(states, id) || lineage_find_origin(states, id))
 			continue;
 		if (found)
 			return NULL;
@@ -53,20 +86,18 @@ static const char *find_only_original(json_t *states)
 	return found;
 }
 
-/* Returns `id` itself if there is none, and NULL if there are several. */
+/* Returns `id` itself if there is none, and NULL if that is not clear. */
 static const char *find_successor(json_t *states, const char *id)
 {
-	json_t *state = json_object_get(states, id), *value;
-	const char *mark, *found = id;
+	const char *other, *found = id;
+	json_t *state;
 
-	json_object_foreach(state, mark, value) {
-		const char *successor = lineage_read_mark(state, mark);
-
-		if (!successor || !has_copy(states, successor))
+	json_object_foreach(states, other, state) {
+		if (!is_restored_from(states, other, id) || lineage_is_rehearsal(states, other))
 			continue;
-		if (found != id)
+		if (found != id || was_ever_outlived(json_object_get(states, id), other))
 			return NULL;
-		found = successor;
+		found = other;
 	}
 	return found;
 }

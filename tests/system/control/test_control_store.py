@@ -218,6 +218,7 @@ def test_a_rehearsal_displaces_no_copy_and_the_key_of_backups_opens_them():
         plane.create("demo", **ONE_BROKER)
         shutil.copy(f"{plane.dir}/backup.key", "kept.key")
         wait_for("a copy", lambda: "clusters 1" in restore_into("spare"), 60)
+        assert Path("spare/backup.key").read_text() == Path("kept.key").read_text()
         own, = Path("bucket/control-plane").iterdir()
         with subprocess.Popen(["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh",
                                f"{BUILD}/moldau-control", "--data-dir", "spare", *bucket, *key]) as spare:
@@ -225,8 +226,15 @@ def test_a_rehearsal_displaces_no_copy_and_the_key_of_backups_opens_them():
                 wait_for("the spare has a copy", lambda: {c.parent for c in own.parent.glob("*/0*")} - {own}, 60)
             finally:
                 spare.terminate()
-        wait_for("production has noticed", lambda: list(own.glob("outlived-*")), 60)
-        assert f"taking the state {own.name}" in restore_into("new")
+        wait_for("production has noticed", lambda: f"taking the state {own.name}" in restore_into("new"), 60)
+
+        plane.client("secretsmanager").create_secret(Name="later", SecretString="hidden")
+        wait_for("a newer copy", lambda: "secrets 1" in restore_into("new"), 60)
+        plane.stop()
+        for mark in own.glob("outlived-*"):     # as release 0.7.0 would have left it
+            mark.unlink()
+        refusal = restore_into("new")
+        assert "as only:ID" in refusal and refusal.count("with 1 cluster") == 2 and "restored the state" not in refusal
 
 
 @isolated
