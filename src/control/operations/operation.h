@@ -39,6 +39,7 @@ struct operation {
 	bool is_trial_untouched;	/* that node has certainly not been started with the change */
 	bool has_chosen_trial;		/* in this process */
 	uint64_t trial_ready_ms;	/* since when that node has been ready without a break, or 0 */
+	int trial_breaks;		/* how often it has ceased to be ready */
 	bool is_proven[NODE_BROKER + 1];	/* by kind; not stored, since the next process may have another image */
 	void *state;			/* of the current step, in this process; may be NULL */
 	void (*release_state)(void *state);

@@ -12,6 +12,8 @@
 #include "control/store/store.h"
 
 /* op may be NULL. A launcher without revisions starts a node as before unless the settings change. */
+#define BREAKS_MAX 5
+
 static bool tries_change(const struct operation *op)
 {
 	if (!op || !operation_get_spec_before(op) || update_is_reverted(op) || op->type == &operation_restore_settings)
@@ -96,6 +98,7 @@ bool trial_admit(struct operation *op, struct node *node)
 	op->is_trial_untouched = true;
 	op->has_chosen_trial = true;
 	op->trial_ms = op->trial_ready_ms = 0;
+	op->trial_breaks = 0;
 	return false;
 }
 
@@ -111,6 +114,7 @@ enum step_result trial_observe(struct operation *op)
 			return update_fail_for_node(op, node, process->failed ? process->exit : process->restart);
 	}
 	if (!tried || !trial_has_changed_pod(op, tried) || !tried->serving || tried->process.is_unready) {
+		op->trial_breaks += op->trial_ready_ms > 0;
 		op->trial_ready_ms = 0;
 		return STEP_DONE;
 	}
@@ -122,13 +126,26 @@ enum step_result trial_observe(struct operation *op)
 	return STEP_DONE;
 }
 
+/* Whether the change is to blame that a node which serves is not ready. One that is catching up may take hours. */
+static bool is_kept_unready(const struct operation *op, const struct node *node)
+{
+	if (node->process.has_unready_sidecar)
+		return true;
+	if (node->is_out_of_sync || node->process.stop_obstacle)
+		return false;
+	return node->process.is_unready && trial_has_changed_pod(op, node);
+}
+
 enum step_result trial_check_deadline(struct operation *op)
 {
 	const struct node *node = trial_find_unproven(op);
 	uint64_t timeout_ms = op->cluster->control->trial_timeout_ms;
 	char what[CONTROL_WHY_BYTES + 64];
 
-	if (!node || (node->serving && !node->process.has_unready_sidecar)) {
+	/* A pod that is ready for a minute at a time would neither prove the change nor meet the deadline. */
+	if (node && op->trial_breaks > BREAKS_MAX)
+		return update_fail_for_node(op, node, "its pod does not stay ready");
+	if (!node || (node->serving && !is_kept_unready(op, node))) {
 		op->trial_ms = 0;
 		return STEP_WAIT;
 	}
@@ -137,7 +154,7 @@ enum step_result trial_check_deadline(struct operation *op)
 	if (control_now_ms() - op->trial_ms <= timeout_ms || mutant(TRIES_FOR_EVER))
 		return STEP_WAIT;
 	if (node->serving)
-		return update_fail_for_node(op, node, "a sidecar of its pod does not become ready");
+		return update_fail_for_node(op, node, "it serves, but a sidecar, probe or gate keeps its pod unready");
 	snprintf(what, sizeof what, "it has not served for %llu s%s%s", (unsigned long long)(timeout_ms / 1000),
 		 node->obstacle[0] ? ": " : "", node->obstacle);
 	return update_fail_for_node(op, node, what);

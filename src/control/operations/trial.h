@@ -8,7 +8,7 @@
  * TRIAL-2  The trial leaves a node that may have the change only when that node serves with it.
  * TRIAL-3  If it does not serve within control->trial_timeout_ms, the operation fails and is rolled back.
  * TRIAL-4  With a new template or image, the first node of each kind must also stay ready for
- *          control->trial_serving_ms.
+ *          control->trial_serving_ms. It fails if it does not become ready in time, or keeps ceasing to be.
  * TRIAL-5  That operation fails if a container ends in any pod that has the change.
  */
 #ifndef CONTROL_OPERATIONS_TRIAL_H
