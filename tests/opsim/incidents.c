@@ -50,6 +50,8 @@ static void maintain_machine(const struct victims *v)
 		policies_begin_drain(m);
 		wait_until(has_ending_pod, m);
 	}
+	if (v->broker->id == 1)		/* any third of the seeds would do */
+		hosts_add_waiting_pods(host);
 }
 
 static void lose_machine_beside_lagging_broker(const struct victims *v)

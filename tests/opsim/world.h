@@ -298,6 +298,8 @@ void hosts_step(struct machine *m);
 /* return_ms 0: it never returns. */
 void hosts_lose(int host, uint64_t return_ms);
 void hosts_cordon(int host);
+/* The host stays cordoned for long, and a node's first spare machine fills up just before its pod gets there. */
+void hosts_add_waiting_pods(int host);
 bool hosts_is_lost(int host);
 /* Whether it is lost or cordoned, as far as the control plane can know. */
 bool hosts_was_just_away(int host);

@@ -154,6 +154,7 @@ static void open_node(struct launcher *l, struct node *node)
 	state->machine = mem_alloc(sizeof *state->machine);
 	state->volume = mem_alloc(sizeof *state->volume);
 	kubernetes_adopt_volume(l, node);
+	kubernetes_adopt_move(l, node);
 	kubernetes_adopt_pod(l, node);
 	kubernetes_adopt_zone(l, node);
 }

@@ -59,6 +59,10 @@ struct kubernetes_node {
 	struct kube_inquiry *machine, *volume;
 	bool is_stranded;
 
+	/* moves.c */
+	bool has_just_moved;		/* to a reserved claim, for which no pod was seen yet */
+	uint64_t unplaced_ms;		/* since when the first pod on that claim has found no machine, or 0 */
+
 	/* placeholder.c */
 	bool wants_place;		/* it was asked for since the last maintenance */
 	uint64_t unusable_place_ms;	/* since when the placeholder has not run on its bound claim, or 0 */
@@ -131,10 +135,15 @@ int kubernetes_create_volume(struct launcher *l, struct node *node, char *why);
 /* Gives a node whose pod has never been scheduled its next claim, and deletes the old one unless that is bound. */
 int kubernetes_exchange_unused_claim(struct launcher *l, struct node *node, char *why);
 int kubernetes_delete_volume(struct launcher *l, const struct node *node, int64_t volume, char *why);
-/* Before a start: takes the stranded volume again, if its machine has come back and has got the pod. */
-void kubernetes_return_to_stranded_volume(struct launcher *l, struct node *node);
+void kubernetes_use_volume(struct node *node, int64_t volume);
 int64_t kubernetes_volume_gib(struct launcher *l, const struct node *node);
 int kubernetes_expand_volume(struct launcher *l, struct node *node, char *why);
+
+/* moves.c */
+/* After kubernetes_adopt_volume(). */
+void kubernetes_adopt_move(struct launcher *l, struct node *node);
+/* Before a start: chooses between the claim that the node is leaving and the next one. */
+void kubernetes_settle_move(struct launcher *l, struct node *node);
 
 /* machines.c */
 /* Once a second. */

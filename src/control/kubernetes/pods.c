@@ -240,7 +240,7 @@ int kubernetes_start(struct launcher *l, struct node *node, char *why)
 		snprintf(why, CONTROL_WHY_BYTES, "its volume is being expanded");
 		return E_AGAIN;
 	}
-	kubernetes_return_to_stranded_volume(l, node);
+	kubernetes_settle_move(l, node);
 	/* A node that starts as before has these objects, and new labels that are refused must not keep it down. */
 	int err = !set || node->start.takes_change ? kubernetes_ensure_access(l, node, true, why) : OK;
 

@@ -23,7 +23,7 @@ json_t *kubernetes_find_claim(struct launcher *l, const struct node *node, int64
 	return kube_find(&kubernetes_of(l)->objects, KUBE_CLAIM, manifest_claim_name(node, volume, name));
 }
 
-static void use_volume(struct node *node, int64_t volume)
+void kubernetes_use_volume(struct node *node, int64_t volume)
 {
 	node_put_volume(node, json_integer(volume));
 	node_drop_volume_served(node);
@@ -47,32 +47,6 @@ int64_t kubernetes_mounted_volume(const struct node *node, const json_t *pod_spe
 	return 0;
 }
 
-/* The record may have missed that the node has left a machine. Its old claim would then stay for ever. */
-static void adopt_stranded_volume(struct launcher *l, struct node *node)
-{
-	int64_t first = node_get_volume(node);
-
-	while (manifest_is_reserved_claim(kubernetes_find_claim(l, node, first)) &&
-	       kubernetes_find_claim(l, node, first - 1))
-		first--;
-	if (first < node_get_volume(node) && node_get_stranded_volume(node) == 0)
-		node_put_stranded_volume(node, json_integer(first));
-}
-
-/* Release 0.7.0 has left machines for claims that could not be bound. */
-static void undo_move_without_place(struct launcher *l, struct node *node)
-{
-	int64_t old = node_get_stranded_volume(node);
-	const json_t *claim = kubernetes_find_claim(l, node, node_get_volume(node));
-
-	if (!claim || record_get(claim, "spec.volumeName") || !pod_is_unschedulable(kubernetes_find_pod(l, node)))
-		return;
-	if (old != node_get_volume(node) - 1 || !kubernetes_find_claim(l, node, old))
-		return;
-	use_volume(node, old);
-	node_mark_volume_served(node, true);
-}
-
 /*
  * A previous moldau-control may have died anywhere in the exchange of a volume, so the record can be ahead of the pod
  * or behind it. A claim that was made and never mounted is empty, and waits for the next exchange.
@@ -89,11 +63,9 @@ void kubernetes_adopt_volume(struct launcher *l, struct node *node)
 	bool is_adopted = recorded == 0 && node_get_volume_served(node);	/* operations/catch_up.h */
 
 	if (volume != recorded)
-		use_volume(node, volume);
+		kubernetes_use_volume(node, volume);
 	if (is_adopted)
 		node_mark_volume_served(node, true);
-	adopt_stranded_volume(l, node);
-	undo_move_without_place(l, node);
 }
 
 /* Kubernetes keeps a deleted claim for as long as a pod has it, and restarts that pod's container on it. */
@@ -143,6 +115,7 @@ int kubernetes_unprotect_mounted_volume(struct launcher *l, const struct node *n
 int kubernetes_create_volume(struct launcher *l, struct node *node, char *why)
 {
 	struct kubernetes_launcher *k = kubernetes_of(l);
+	struct kubernetes_node *state = node->launcher_data;
 	int64_t volume = node_get_volume(node);
 	const json_t *old = kubernetes_find_claim(l, node, volume), *next = kubernetes_find_claim(l, node, volume + 1);
 
@@ -155,9 +128,10 @@ int kubernetes_create_volume(struct launcher *l, struct node *node, char *why)
 	why[0] = 0;
 	if (old && !kube_is_terminating(old))
 		snprintf(why, CONTROL_WHY_BYTES, "the old one is kept in claim %s", record_text(old, "metadata.name"));
-	if (!manifest_is_reserved_claim(next))		/* that one has its zone */
+	state->has_just_moved = manifest_is_reserved_claim(next);
+	if (!state->has_just_moved)	/* a reserved claim has its zone */
 		kubernetes_try_other_zone(l, node);
-	use_volume(node, volume + 1);
+	kubernetes_use_volume(node, volume + 1);
 	return OK;
 }
 
@@ -180,24 +154,6 @@ int kubernetes_delete_volume(struct launcher *l, const struct node *node, int64_
 				     false, why);
 
 	return err == OK ? kube_delete(objects, KUBE_CLAIM, name, KUBE_DEFAULT_GRACE, why) : err;
-}
-
-/* The node may be in sync on it by now. A pod is deleted only as it was seen, so none slips through. */
-void kubernetes_return_to_stranded_volume(struct launcher *l, struct node *node)
-{
-	const json_t *pod = kubernetes_find_pod(l, node);
-	int64_t old = node_get_volume(node) - 1;
-
-	if (node_get_stranded_volume(node) == 0 || kube_is_terminating(pod) || !record_get(pod, "spec.nodeName"))
-		return;
-	if (!manifest_is_reserved_claim(kubernetes_find_claim(l, node, old + 1)))	/* the old one is faulty */
-		return;
-	if (kubernetes_mounted_volume(node, record_get(pod, "spec")) != old)
-		return;
-	if (node_get_stranded_volume(node) == old)
-		node_drop_stranded_volume(node);
-	use_volume(node, old);
-	node_mark_volume_served(node, true);
 }
 
 int64_t kubernetes_volume_gib(struct launcher *l, const struct node *node)

@@ -23,12 +23,14 @@ static struct host {
 	uint64_t away_ms;		/* since when it has last been lost or cordoned */
 	uint64_t lost_until_ms, cordoned_until_ms;
 	uint64_t deletion_ms;		/* when an autoscaler deletes its Node; 0: never */
+	bool is_full;
 } hosts[HOSTS_MAX];
 
 static struct {
 	enum room room;
 	bool may_be_read;
 	bool has_new_wording;		/* the launcher knows none of the scheduler's messages */
+	bool has_waiting_pods;		/* of others, which take the room that a placeholder leaves */
 	int hosts_n;
 	int homes[MACHINES];		/* the host that last had each node */
 } site;
@@ -91,6 +93,14 @@ void hosts_cordon(int host)
 	hosts[host].cordoned_until_ms = w.now_ms + random_between(SECOND, 7 * w.lost_machine_ms);
 }
 
+void hosts_add_waiting_pods(int host)
+{
+	hosts[host].cordoned_until_ms = w.now_ms + random_between(5, 10) * w.lost_machine_ms;
+	site.has_waiting_pods = true;
+	site.room = ROOM_ON_SPARES;
+	site.hosts_n = MACHINES;
+}
+
 int hosts_get(enum kube_kind kind, const char *name, json_t **ret_body)
 {
 	int host = (int)strtol(strchr(name, '-') + 1, NULL, 10);
@@ -150,7 +160,7 @@ static bool fits(const struct machine *m, const struct pod *pod, int host)
 	char name[32];
 
 	snprintf(name, sizeof name, "host-%d", host);
-	if (is_away(host) || has_value(record_get(json_array_get(terms, 0), "matchFields"), name))
+	if (is_away(host) || hosts[host].is_full || has_value(record_get(json_array_get(terms, 0), "matchFields"), name))
 		return false;
 	for (const struct machine *other = w.machines; other < w.machines + MACHINES; other++) {
 		if (other->pod.host == host && avoids(pod, other))
@@ -237,7 +247,9 @@ void hosts_step(struct machine *m)
 		count(C_NODE_DELETED);
 		pod_remove(m);
 	}
-	if (m->placeholder.host)
+	if (site.has_waiting_pods && m->pod.volume == 2 && m->volumes[2].host > MACHINES && !m->pod.host)
+		hosts[m->volumes[2].host].is_full = true;
+	if (m->placeholder.host && !site.has_waiting_pods)
 		hasten_return(m);
 	schedule_pod(m, &m->pod);
 	step_placeholder(m);
@@ -294,7 +306,8 @@ void hosts_check_move(struct machine *m, int number)
 void hosts_check_return(struct machine *m, uint64_t elapsed_ms)
 {
 	const struct volume *old = &m->volumes[m->volume > 0 ? m->volume - 1 : 0];
-	bool is_shut_out = old->is_left && !is_away(old->host) && m->pod.uid && !m->volumes[m->pod.volume].host &&
+	bool is_shut_out = old->is_left && !is_away(old->host) && m->pod.uid && !m->pod.host &&
+			   !m->volumes[m->pod.volume].formatted &&
 			   !policies_is_unschedulable(m->pod.settings) && !w.faults_on;
 
 	m->shut_out_ms = is_shut_out ? m->shut_out_ms + elapsed_ms : 0;
