@@ -185,6 +185,8 @@ static void read_last_line(const char *path, char ret[COMMAND_TEXT_BYTES])
 	tail[len - 1] = 0;
 	const char *line = strrchr(tail, '\n') ? strrchr(tail, '\n') + 1 : tail;
 
+	if (strcmp(line, "}") == 0)	/* the end of a dry run's report */
+		return;
 	/* A note is no step of the restore, and the backup's description has shown it already. */
 	if (strncmp(line, "note: ", strlen("note: ")) != 0)
 		snprintf(ret, COMMAND_TEXT_BYTES, "%s", line);
