@@ -26,6 +26,7 @@
 #include "base/clock_estimate.h"
 #include "base/conf.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "client/dial.h"
 #include "client/quorum_state.h"
 #include "wire/mp.h"
@@ -37,6 +38,7 @@
 #define SILENCE_MS 600u			/* when there is another node to go to a frozen one is left so soon */
 #define BEATS_PER_SILENCE 3u
 #define HELLO_DOUBLINGS_MAX 4u
+#define HANDSHAKE_DOUBLINGS_MAX 2u
 #define CLOCK_ROUND_TRIP_MAX_US 4000000u
 
 static uint64_t beat_us(const struct qclient *q)
@@ -46,11 +48,20 @@ static uint64_t beat_us(const struct qclient *q)
 	return q->n_addresses > 1 && us > q->silence_us / BEATS_PER_SILENCE ? q->silence_us / BEATS_PER_SILENCE : us;
 }
 
+/* If handshakes are too slow with every node, as on starved machines, each new one would only add to the load. */
+static uint64_t node_patience_us(const struct qclient *q)
+{
+	uint32_t rounds = q->abandoned_handshakes / (uint32_t)q->n_addresses;
+
+	return q->silence_us << min(rounds, HANDSHAKE_DOUBLINGS_MAX);
+}
+
 static uint64_t silence_us(const struct qclient *q)
 {
 	uint64_t us = q->timeout_ms * 1000ull * 2 / 3;
 
-	us = q->n_addresses > 1 && us > q->silence_us ? q->silence_us : us;
+	if (q->n_addresses > 1)
+		us = min(us, node_patience_us(q));
 	return q->session == 0 && q->open ? us << q->unanswered_hellos : us;	/* a new session is a write */
 }
 
@@ -465,6 +476,7 @@ static void on_hello(struct qclient *q, int err, struct mp_reader *m, uint64_t s
 	mp_int(m);			/* the zxid */
 	read_clock_vote(q, *m, sent_us);
 	q->backoff_us = BACKOFF_US_MIN;
+	q->abandoned_handshakes = 0;
 	q->state = Q_READY;
 	if (q->ev.on_live)
 		live_connect(q);
@@ -672,6 +684,8 @@ static void on_beat(struct loop_timer *t)
 	q->stalled_us += now > due_us ? now - due_us : 0;	/* it has neither asked nor listened meanwhile */
 	if (now - q->heard_us > silence_us(q) + q->stalled_us) {
 		q->unanswered_hellos += q->session == 0 && q->open && q->unanswered_hellos < HELLO_DOUBLINGS_MAX;
+		if (q->session == 0 && !q->open)	/* a session could expire during a longer wait */
+			q->abandoned_handshakes++;
 		q->net->calls->abort(q->conn);
 		return;
 	}

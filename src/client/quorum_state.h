@@ -55,6 +55,7 @@ struct qclient {
 	uint64_t stalled_us;		/* since heard_us, in which this process did not run */
 	uint32_t backoff_us;
 	uint32_t unanswered_hellos;	/* each doubles the time that the next one has */
+	uint32_t abandoned_handshakes;	/* of TCP or TLS, before there was a session */
 	struct loop_timer beat, retry, failed, live_retry;
 	char **prefix;
 	struct str *prefixes;

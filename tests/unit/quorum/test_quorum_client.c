@@ -18,6 +18,7 @@ static void *user;
 static struct loop_timer *armed;	/* the last one */
 static struct qclient *q;
 static int answers;
+static uint64_t now_us = 1, armed_us;
 
 static int net_connect(struct net *n, const char *address, const struct net_events *e, void *u, uint32_t max_frame,
 		       struct net_conn **ret)
@@ -49,7 +50,8 @@ static void net_frame_free(struct net *n, uint8_t *frame)
 
 static void timer_set(struct loop *l, struct loop_timer *t, uint64_t us)
 {
-	(void)l, (void)us;
+	(void)l;
+	armed_us = us;
 	armed = t;
 }
 
@@ -63,7 +65,7 @@ static void timer_stop(struct loop *l, struct loop_timer *t)
 static uint64_t mono_us(struct clock *c)
 {
 	(void)c;
-	return 1;
+	return now_us;
 }
 
 static const struct net_calls net_calls = {
@@ -178,4 +180,34 @@ Test(quorum_client, a_call_made_by_an_answer_while_the_session_ends)
 	armed->fire(armed);
 	cr_assert_eq(answers, 4);
 	cr_assert_eq(mem_live(), live);
+}
+
+static void fire_timer(void)
+{
+	now_us += armed_us;
+	armed->fire(armed);
+}
+
+Test(quorum_client, handshakes_get_more_time_once_they_were_too_slow_with_every_node)
+{
+	static const uint64_t expected_ms[] = { 800, 800, 1400, 1400, 2600, 2600, 2600 };
+	static const struct q_events none;
+	struct q_options opt = {
+		.address_list = "x:1,y:1",
+		.session_timeout_ms = 30000,
+		.liveness_fd = -1,
+	};
+
+	cr_assert_eq(q_open(&net, &loop, &the_clock, &opt, &none, NULL, &q), OK);
+	for (size_t i = 0; i < sizeof expected_ms / sizeof expected_ms[0]; i++) {
+		uint64_t began_us = now_us;
+
+		for (conn.aborted = false; !conn.aborted;)
+			fire_timer();
+		cr_assert_eq((now_us - began_us) / 1000, expected_ms[i]);
+		ev->on_close(user, &conn, E_CLOSED);
+		fire_timer();
+	}
+	q_close(q);
+	ev->on_close(user, &conn, E_CLOSED);
 }
