@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "base/strings.h"
 #include "client/quorum.h"
 #include "meta/level.h"
@@ -16,6 +17,8 @@
 #define INVENTORY_PATH "/hosts"
 #define CALL_TIMEOUT_MS 30000
 #define SESSION_TIMEOUT_MS 30000
+#define SILENCE_MAX_MS 3000		/* a call fails when its node is left, so a busy node gets time */
+#define READ_TRIES 5
 #define BUFFER_BYTES_MAX (64U << 20)
 #define RECORD_BYTES_MAX 8192
 #define ANY_VERSION (-1)
@@ -110,10 +113,14 @@ static void check_result(int err)
 /* Returns whether it exists. Its value is followed by a 0. */
 static bool read_node(struct quorum_link *link, struct str path)
 {
-	link->is_waiting = true;
-	q_get(link->client, path, false, on_node, link);
-	int err = await_result(link, CALL_TIMEOUT_MS);
+	int err = E_CLOSED;
 
+	/* The connection closes when the quorum's leader changes. */
+	for (int tries = 0; tries < READ_TRIES && err == E_CLOSED; tries++) {
+		link->is_waiting = true;
+		q_get(link->client, path, false, on_node, link);
+		err = await_result(link, CALL_TIMEOUT_MS);
+	}
 	if (err == E_NOENT)
 		return false;
 	check_result(err);
@@ -180,6 +187,7 @@ struct quorum_link *quorum_link_open(const struct quorum_access *access, int tim
 	const struct q_options options = {
 		.address_list = access->nodes,
 		.session_timeout_ms = SESSION_TIMEOUT_MS,
+		.silence_ms = (uint32_t)min(timeout_ms / 3, SILENCE_MAX_MS),
 		.name = "moldau hosts",
 		.liveness_fd = -1,
 		.tls = tls_os_port(link->tls),
