@@ -75,8 +75,15 @@ function problemsView(cluster) {
     if (subject === 'client') return ['. ', link(`${clusterHref(cluster)}/traffic`, 'See why')];
     return subject === 'group' && name && ['. ', link(groupHref(clusterName, name), 'See why')];
   };
-  const entry = ({ code, message, advice, subject, name }) =>
-    m('li', { 'data-problem': code }, message, subjectLink(subject, name), m('.subtitle', `${advice} (${code})`));
+  // Without a key, a link that has the focus would lead to another group when the list changes.
+  const entry = ({ code, message, advice, subject, name }, index) =>
+    m(
+      'li',
+      { key: `${index} ${code} ${name}`, 'data-problem': code },
+      message,
+      subjectLink(subject, name),
+      m('.subtitle', `${advice} (${code})`),
+    );
   const group = (tone, own) => own.length > 0 && notice(tone, m('ul.problems', own.map(entry)));
   return [
     stateInfo && !isListed && notice(isFailing(cluster) ? 'bad' : 'busy', stateInfo.message),
