@@ -127,6 +127,17 @@ void local_empty_trash(struct launcher *l)
 	options_of(l)->work->submit(options_of(l)->work, &removal->work);
 }
 
+/* After a rehearsed restore on the same machine, it belongs to the running broker of another data directory. */
+static void remove_own_run_directory(struct launcher *l, const struct node *node)
+{
+	char path[LOCAL_PATH_BYTES], lock[LOCAL_PATH_BYTES + 8];
+	bool has_run_here = path_exists(local_node_path(l, node, "run", ".pid", path));
+
+	snprintf(lock, sizeof lock, "%s/lock", local_run_directory(node, path));
+	if (has_run_here || !fs_is_locked(lock))
+		fs_remove_tree(path);
+}
+
 int local_destroy(struct launcher *l, struct cluster *cluster, char *why)
 {
 	char path[LOCAL_PATH_BYTES], trash[LOCAL_PATH_BYTES];
@@ -136,7 +147,7 @@ int local_destroy(struct launcher *l, struct cluster *cluster, char *why)
 		return err;
 	for (const struct node *node = cluster->nodes; node; node = node->next) {
 		if (node->kind == NODE_BROKER)
-			fs_remove_tree(local_run_directory(node, path));
+			remove_own_run_directory(l, node);
 		if (!local_remove_cgroups(l, node))
 			return E_AGAIN;
 	}
@@ -156,7 +167,7 @@ int local_destroy_node(struct launcher *l, struct node *node, char *why)
 	if (err != OK)
 		return err;
 	why[0] = 0;
-	fs_remove_tree(local_run_directory(node, path));
+	remove_own_run_directory(l, node);
 	if (!local_remove_cgroups(l, node))
 		return E_AGAIN;
 	unlink(local_node_path(l, node, "run", ".pid", path));

@@ -28,5 +28,7 @@ size_t fs_read_tail(const char *path, char *ret, size_t cap);
 uint64_t fs_free_bytes(const char *path);
 /* The disk space of the files in a directory tree, as far as they can be read. */
 uint64_t fs_tree_bytes(const char *path);
+/* Whether a process holds an exclusive flock() on the file. */
+bool fs_is_locked(const char *path);
 
 #endif

@@ -224,6 +224,9 @@ def test_a_rehearsal_displaces_no_copy_and_the_key_of_backups_opens_them():
                                f"{BUILD}/moldau-control", "--data-dir", "spare", *bucket, *key]) as spare:
             try:
                 wait_for("the spare has a copy", lambda: {c.parent for c in own.parent.glob("*/0*")} - {own}, 60)
+                subprocess.run(["nsenter", "--net", "--target", str(spare.pid), "sh", "-c",
+                                '. spare/aws.env && "$0" clusters delete demo', f"{BUILD}/moldau"], check=True)
+                assert list(Path("/dev/shm").glob("moldau-*-1/lock")), "production's broker keeps its run.dir"
             finally:
                 spare.terminate()
         wait_for("production has noticed", lambda: f"taking the state {own.name}" in restore_into("new"), 60)
@@ -234,7 +237,7 @@ def test_a_rehearsal_displaces_no_copy_and_the_key_of_backups_opens_them():
         for mark in own.glob("outlived-*"):     # as release 0.7.0 would have left it
             mark.unlink()
         refusal = restore_into("new")
-        assert "as only:ID" in refusal and refusal.count("with 1 cluster") == 2 and "restored the state" not in refusal
+        assert "as only:ID" in refusal and "with 1 cluster" in refusal and "restored the state" not in refusal
 
 
 @isolated
