@@ -161,12 +161,23 @@ static void write_metrics(const json_t *status, struct buf *page)
 	put_line(page, "moldau_channel_problems{%s} %zu", labels, json_array_size(json_object_get(status, "problems")));
 }
 
+/* A schema may leave fields out on purpose, and a probe would then restart the channel for ever. */
+static bool has_delivery_problem(const json_t *status)
+{
+	const json_t *problem;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "problems"), i, problem)
+		if (!str_is(json_member_str(problem, "code"), "values_not_stored"))
+			return true;
+	return false;
+}
+
 static void on_request(void *ctx, const struct http_request *request, struct http_exchange *exchange)
 {
 	const char *path = http_exchange_path(exchange);
 	json_t *status = copy_status();
-	bool is_healthy = str_is(json_member_str(status, "state"), "ACTIVE") &&
-			  json_array_size(json_object_get(status, "problems")) == 0;
+	bool is_healthy = str_is(json_member_str(status, "state"), "ACTIVE") && !has_delivery_problem(status);
 	bool asks_health = strcmp(path, "/health") == 0;
 	struct buf page;
 

@@ -1,6 +1,7 @@
 """A table that its owner has made or changes: its columns, its rules for writers, and a connector that takes turns."""
 
 import gzip
+import http.client
 import json
 import time
 
@@ -10,7 +11,7 @@ from channel_process import channels, lake  # noqa: F401
 from lake_table import create_table
 from topic_traffic import numbered, produce
 
-from cluster import Cluster, wait_for
+from cluster import Cluster, free_port, wait_for
 from schema_registry import Registry
 
 # ruff: noqa: F811
@@ -84,8 +85,13 @@ def test_a_value_that_misses_the_owners_column_is_reported(lake, start, columns,
     assert " orderId " in channel.restart({}).wait_code(code)["message"]
 
 
-def test_a_property_that_the_schema_lacks_is_reported(start):
-    assert " coupon " in start("lacking", [b'{"orderId": 1, "coupon": "x"}']).wait_code("values_not_stored")["message"]
+def test_a_property_that_the_schema_lacks_is_reported_and_fails_no_probe(start):
+    address = f"127.0.0.1:{free_port()}"
+    channel = start("lacking", [b'{"orderId": 1, "coupon": "x"}'], **{"status.listener": address})
+    assert " coupon " in channel.wait_code("values_not_stored")["message"]
+    probe = http.client.HTTPConnection(address, timeout=60)
+    probe.request("GET", "/health")
+    assert probe.getresponse().status == 200
 
 
 def test_the_second_columns_of_0_7_0_are_filled_beside_the_owners(lake, start):
