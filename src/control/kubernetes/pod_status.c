@@ -108,6 +108,10 @@ void pod_inspect_containers(const json_t *pod, struct node_process *ret)
 		if (strcmp(record_text(spec, "restartPolicy"), "Always") == 0)	/* the others are meant to end */
 			inspect_container(status, ret);
 	}
+	/* A container that the kubelet ends for its pod's sake reports only "Completed". */
+	if (ret->restart[0] && record_text(pod, "status.reason")[0])
+		snprintf(ret->restart, sizeof ret->restart, "its pod ended as %.20s: %.85s",
+			 record_text(pod, "status.reason"), record_text(pod, "status.message"));
 }
 
 void pod_describe_wait(const json_t *pod, char *ret)
