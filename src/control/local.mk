@@ -49,7 +49,7 @@ src_control_libcontrol_a_SOURCES += %D%/operations/trial.c %D%/operations/trial.
 src_control_libcontrol_a_SOURCES += %D%/store/copies.c %D%/store/copies.h %D%/store/lost_state.c %D%/store/lost_state.h
 src_control_libcontrol_a_SOURCES += %D%/store/copy_format.c %D%/store/copy_format.h %D%/store/lineage.c \
 	%D%/store/lineage.h %D%/store/digest.c
-src_control_libcontrol_a_SOURCES += %D%/health.c %D%/health.h %D%/placement.c %D%/placement.h
+src_control_libcontrol_a_SOURCES += %D%/health.c %D%/health.h %D%/operations/placement.c %D%/operations/placement.h
 src_control_libcontrol_a_SOURCES += %D%/balancing/balancer.c %D%/balancing/balancer.h %D%/balancing/surveyor.c \
 	%D%/balancing/surveyor.h %D%/api/services/rebalancing.c %D%/balancing/history.c %D%/balancing/history.h \
 	%D%/balancing/rules.c %D%/balancing/rules.h

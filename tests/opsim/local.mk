@@ -6,9 +6,10 @@ tests_opsim_run_SOURCES += %D%/patterns.c %D%/incidents.c %D%/volumes.c
 tests_opsim_run_SOURCES += %D%/policies.c %D%/kubernetes/kubernetes.h %D%/kubernetes/api_server.c \
 	%D%/kubernetes/hosts.c %D%/kubernetes/launcher.c %D%/kubernetes/objects.c %D%/kubernetes/state_store.c
 # These are compiled again, with their planted bugs.
-tests_opsim_run_SOURCES += src/control/kubernetes/eviction.c src/control/kubernetes/machines.c \
-	src/control/kubernetes/moves.c \
-	src/control/kubernetes/objects.c src/control/kubernetes/placeholder.c src/control/kubernetes/pods.c \
+tests_opsim_run_SOURCES += src/control/kubernetes/eviction.c src/control/kubernetes/machines/machines.c \
+	src/control/kubernetes/machines/moves.c \
+	src/control/kubernetes/objects.c src/control/kubernetes/machines/placeholder.c \
+	src/control/kubernetes/pods.c \
 	src/control/kubernetes/revisions.c src/control/kubernetes/store_pods.c src/control/operations/heal.c \
 	src/control/operations/lost_machine.c src/control/operations/plan.c src/control/operations/trial.c
 tests_opsim_run_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS) -DMUTANTS

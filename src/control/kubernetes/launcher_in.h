@@ -139,19 +139,19 @@ void kubernetes_use_volume(struct node *node, int64_t volume);
 int64_t kubernetes_volume_gib(struct launcher *l, const struct node *node);
 int kubernetes_expand_volume(struct launcher *l, struct node *node, char *why);
 
-/* moves.c */
+/* machines/moves.c */
 /* After kubernetes_adopt_volume(). */
 void kubernetes_adopt_move(struct launcher *l, struct node *node);
 /* Before a start: chooses between the claim that the node is leaving and the next one. */
 void kubernetes_settle_move(struct launcher *l, struct node *node);
 
-/* machines.c */
+/* machines/machines.c */
 /* Once a second. */
 void kubernetes_ask_about_machine(struct launcher *l, struct node *node);
 /* Sets is_unplaced, is_stranded and is_in_maintenance of the node's process. */
 void kubernetes_observe_machine(struct launcher *l, struct node *node, const json_t *pod);
 
-/* placeholder.c */
+/* machines/placeholder.c */
 int kubernetes_reserve_place(struct launcher *l, struct node *node, uint64_t peers, char *why);
 /* Before a start. OK once no placeholder has the node's current claim. */
 int kubernetes_vacate_place(struct launcher *l, struct node *node, char *why);

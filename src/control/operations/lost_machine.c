@@ -9,7 +9,7 @@
 #include "control/operations/plan.h"
 #include "control/operations/readiness.h"
 #include "control/operations/trial.h"
-#include "control/placement.h"
+#include "control/operations/placement.h"
 
 #define MAINTENANCE_FACTOR 4
 

@@ -11,7 +11,7 @@
 #include "control/operations/plan.h"
 #include "control/operations/revision.h"
 #include "control/operations/update.h"
-#include "control/placement.h"
+#include "control/operations/placement.h"
 #include "control/store/record.h"
 #include "os/log_os.h"
 

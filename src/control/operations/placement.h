@@ -1,6 +1,6 @@
 /* placement.h - which nodes of a cluster must not share a machine, by the `machine` in their records. Pure. */
-#ifndef CONTROL_PLACEMENT_H
-#define CONTROL_PLACEMENT_H
+#ifndef CONTROL_OPERATIONS_PLACEMENT_H
+#define CONTROL_OPERATIONS_PLACEMENT_H
 
 #include "control/cluster.h"
 #include "meta/state.h"

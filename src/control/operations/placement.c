@@ -1,5 +1,5 @@
 /* placement.c - see placement.h. */
-#include "control/placement.h"
+#include "control/operations/placement.h"
 
 #include <stdio.h>
 #include <string.h>
