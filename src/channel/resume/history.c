@@ -147,6 +147,21 @@ static bool keep_all_positions(const struct channel *ch, struct plan *plan)
 	return plan->n >= ch->base.positions_n;
 }
 
+/* Another process may just have gone on, and replaced the restore's marks. A plan without them would decide nothing. */
+static int check_progress_is_current(struct channel *ch, const struct group_view *group)
+{
+	struct stored stored = { 0 };
+
+	if (group->generation <= ch->last_number || strcmp(group->series, ch->base.series) != 0)
+		return OK;
+	int err = ch->destination->calls->load(ch, true, &stored);
+
+	if (err == OK && stored.progress.number != ch->base.number)
+		err = E_CONFLICT;
+	stored_release(&stored);
+	return err;
+}
+
 static int continue_in_log(struct channel *ch, const struct group_view *group, const struct findings *findings)
 {
 	char token[RESUME_TOKEN_BYTES];
@@ -154,6 +169,8 @@ static int continue_in_log(struct channel *ch, const struct group_view *group, c
 	int err = plan_begin(ch, &plan);
 
 	make_token(ch, token);
+	if (err == OK)
+		err = check_progress_is_current(ch, group);
 	if (err == OK)
 		err = divergence_find(ch, group, &plan);
 	if (err == OK && ch->others.awaits_history)
