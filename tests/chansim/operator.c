@@ -45,12 +45,16 @@ static void draw_answer(struct channel_settings *s, bool is_decided)
 	s->allows_gaps = one_in(rarity);
 }
 
-static void note_what_is_allowed(const struct channel_settings *s, const json_t *plan, bool is_decided)
+static void note_what_is_allowed(const struct channel_settings *s, const json_t *status, bool is_decided)
 {
+	const json_t *plan = json_object_get(status, "resume_plan");
 	bool has_position = s->resume_from >= 0 || s->resume_from == RESUME_AT_OFFSETS;
 	bool is_empty = json_integer_value(json_object_get(plan, "present")) == 0;
 	bool begins_anew = world.history == HISTORY_RECREATED || world.was_dropped || (world.was_replaced && is_empty);
 
+	/* To a channel that has delivered nothing, a mirror's copy of the topic is like any new topic. */
+	if (world.history == HISTORY_MOVED && json_integer_value(json_object_get(status, "rows")) == 0)
+		begins_anew |= is_empty;
 	world.may_double |= s->allows_duplicates || (has_position && !is_decided);
 	world.may_skip |= s->allows_gaps || s->resume_from == SOURCE_LATEST;
 	world.may_skip |= has_position && (!is_decided || begins_anew);
@@ -80,7 +84,7 @@ void operator_resume(const json_t *status)
 	(void)snprintf(world.resume_token, sizeof world.resume_token, "%s", token.p);
 	world.settings.resume_token = world.resume_token;
 	draw_answer(&world.settings, is_decided);
-	note_what_is_allowed(&world.settings, plan, is_decided);
+	note_what_is_allowed(&world.settings, status, is_decided);
 	trace("the operator resumes with %s from %lld, duplicates %d, gaps %d, decided %d: %s", token.p,
 	      (long long)world.settings.resume_from, world.settings.allows_duplicates, world.settings.allows_gaps,
 	      is_decided, json_member_str(plan, "basis").p);
