@@ -186,6 +186,7 @@ void check_replacement(struct machine *m, int number)
 	}
 	if (!is_faulty && (volume->formatted || is_known_as_new(m)))
 		violate("BLAME", "the good volume of %s is set aside", m->name);
+	m->volumes[number].is_left = false;	/* the node had come back to it, and a faulty volume is kept */
 	check_give_up(m, number);
 }
 
