@@ -160,7 +160,9 @@ static bool fits(const struct machine *m, const struct pod *pod, int host)
 	char name[32];
 
 	snprintf(name, sizeof name, "host-%d", host);
-	if (is_away(host) || hosts[host].is_full || has_value(record_get(json_array_get(terms, 0), "matchFields"), name))
+	if (is_away(host) || hosts[host].is_full)
+		return false;
+	if (has_value(record_get(json_array_get(terms, 0), "matchFields"), name))
 		return false;
 	for (const struct machine *other = w.machines; other < w.machines + MACHINES; other++) {
 		if (other->pod.host == host && avoids(pod, other))
