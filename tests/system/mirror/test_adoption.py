@@ -108,7 +108,7 @@ def test_an_adopted_log_whose_own_records_are_deleted_is_copied_from_the_sources
         fill(cluster, "m-t", written)
     target.wait_in_sync("m-t")
     target.brokers[2].stop()
-    delete_records(target, "m-t", 3)
+    assert delete_records(target, "m-t", 3) == 0
     mirror = Mirror(target, "m")
     assert by_name(mirror.create(source, "--adopt")) == {"m-t": 0}
     mirror.wait_copied("m-t", 10)

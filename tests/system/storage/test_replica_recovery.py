@@ -19,6 +19,7 @@ from storage.test_replication import log_bytes, numbered, read, read_messages, s
 SETTINGS = {"log.cleaner.backoff.ms": 100, "log.retention.check.interval.ms": 200, "offsets.topic.num.partitions": 3,
             "transaction.state.log.num.partitions": 3, "replica.lag.time.max.ms": 2000}
 COMPACTED = {"cleanup.policy": "compact", "segment.ms": 100, "min.cleanable.dirty.ratio": 0.001}
+OFFSET_OUT_OF_RANGE, NOT_LEADER_OR_FOLLOWER, REQUEST_TIMED_OUT = 1, 6, 7
 
 
 @pytest.fixture(name="cluster")
@@ -286,3 +287,27 @@ def test_a_broker_with_a_full_disk_gives_way_and_returns(tmp_path):
     finally:
         cluster.kill_all()
         subprocess.run(["umount", "-l", tmp_path], check=True)
+
+
+def test_a_new_leader_deletes_records_only_once_it_knows_its_high_watermark(replicated):
+    cluster = replicated(brokers=3)
+    cluster.create_topic("t")
+    move(cluster, "t", [1, 2, 3])
+    assign(cluster, "t", [2, 1, 3])
+    assert not any(send(cluster, "t", [(b"key", b"value")] * 3))
+    # Broker 2 has not been told the high watermark yet, and as the leader it cannot raise it without broker 3.
+    cluster.brokers[3].freeze()
+    call(cluster.brokers[1], "ElectLeaders", 1, topic_partitions=None, timeout_ms=5000)
+
+    def delete(offset, timeout_ms):
+        response = call(cluster.leader("t"), "DeleteRecords", 1, timeout_ms=timeout_ms,
+                        topics=[{"name": "t", "partitions": [{"partition_index": 0, "offset": offset}]}])
+        result = response["topics"][0]["partitions"][0]
+        return None if result["error_code"] == NOT_LEADER_OR_FOLLOWER else result
+
+    for offset in -1, 3:
+        result = wait_for("a leader responds", lambda offset=offset: delete(offset, 100))
+        assert result["error_code"] == REQUEST_TIMED_OUT or result["low_watermark"] == 3, result
+    cluster.brokers[3].thaw()
+    assert wait_for("a leader responds", lambda: delete(-1, 30000))["low_watermark"] == 3
+    assert wait_for("a leader responds", lambda: delete(4, 30000))["error_code"] == OFFSET_OUT_OF_RANGE

@@ -111,17 +111,15 @@ static bool supported(int64_t ts, int16_t version)
 static int16_t not_yet(struct list *l, uint32_t slot, const struct part_view *v)
 {
 	struct part_table *table = l->q->w->env->table;
-	struct part_epoch_end end;
 
 	if (l->m->replica_id >= 0 || v->high_watermark >= v->end)
 		return KAFKA_NONE;
-	bool is_known = v->leader_epoch > 0 && part_epoch_end(table, slot, v->leader_epoch - 1, &end) == OK &&
-			end.epoch >= 0;
+	bool is_stale = replication_has_stale_high_watermark(l->q->w, slot, v);
 
 	/* A leader that was deposed meanwhile has forgotten where its epoch began, and would report too low an end. */
 	if (!v->leads || part_get_role(table, slot).kind == PART_FOLLOWER)
 		return KAFKA_NOT_LEADER_OR_FOLLOWER;
-	if (!is_known || v->high_watermark >= end.end_offset)
+	if (!is_stale)
 		return KAFKA_NONE;
 	return l->q->version >= 5 ? KAFKA_OFFSET_NOT_AVAILABLE : KAFKA_LEADER_NOT_AVAILABLE;
 }

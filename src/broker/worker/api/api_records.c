@@ -39,6 +39,16 @@ static int16_t delete_error(struct worker *w, const struct api_place *place, int
 	}
 }
 
+/* By a stale high watermark, a new leader would refuse an acknowledged offset, or delete too little and succeed. */
+static bool waits_for_high_watermark(struct worker *w, uint32_t slot, const struct part_view *v, int64_t offset)
+{
+	bool is_above = offset > v->high_watermark && offset <= v->end;
+
+	if (offset != TO_HIGH_WATERMARK && !is_above)
+		return false;
+	return replication_has_stale_high_watermark(w, slot, v);
+}
+
 /* E_AGAIN: the lock is taken, or a follower is behind. */
 static int move_start(struct worker *w, const struct api_place *place, int64_t *offset, int64_t *ret_low)
 {
@@ -47,6 +57,8 @@ static int move_start(struct worker *w, const struct api_place *place, int64_t *
 	uint64_t wake = 0;
 	int err = part_view(w->env->table, slot, &place->topic.id, place->part.index, &v);
 
+	if (err == OK && waits_for_high_watermark(w, slot, &v, *offset))
+		return E_AGAIN;
 	if (err == OK && *offset == TO_HIGH_WATERMARK)
 		*offset = v.high_watermark;
 	if (err == OK)

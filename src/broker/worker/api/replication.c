@@ -88,6 +88,17 @@ bool replication_is_isolated(struct worker *w, uint32_t slot)
 	return false;
 }
 
+bool replication_has_stale_high_watermark(struct worker *w, uint32_t slot, const struct part_view *v)
+{
+	struct part_epoch_end end;
+
+	if (v->high_watermark >= v->end || v->leader_epoch <= 0)
+		return false;
+	if (part_epoch_end(w->env->table, slot, v->leader_epoch - 1, &end) != OK)
+		return false;
+	return end.epoch >= 0 && v->high_watermark < end.end_offset;
+}
+
 int64_t replication_low_watermark(struct worker *w, uint32_t slot, int64_t own)
 {
 	struct part_follower_view v[PART_FOLLOWERS_MAX];

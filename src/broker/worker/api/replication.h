@@ -19,6 +19,8 @@ int32_t replication_read_replica(struct req *q, uint32_t slot, struct str rack, 
 bool replication_is_isolated(struct worker *w, uint32_t slot);
 /* The partition has other replicas, and the quorum has been silent for so long that one of them may lead. */
 bool replication_may_be_deposed(struct worker *w, uint32_t slot);
+/* A new leader's high watermark has not reached the start of its epoch, so records above it may be acknowledged. */
+bool replication_has_stale_high_watermark(struct worker *w, uint32_t slot, const struct part_view *v);
 /* The smallest log start offset of this replica, which has `own`, and its in-sync followers. */
 int64_t replication_low_watermark(struct worker *w, uint32_t slot, int64_t own);
 
