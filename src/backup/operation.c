@@ -536,8 +536,8 @@ bool backup_list_points(struct backup_source *s, const struct list_restore_point
 	uint32_t first = 0, end = s->snapshots.n;
 	bool ok = true;
 
-	if (!uuid_is_zero(&request->topic_id))
-		ok = backup_find_points_of(s, &request->topic_id, request->topic, &first, &end);
+	if (!uuid_is_zero(&request->only_id))
+		ok = backup_find_points_of(s, &request->only_id, request->topic, &first, &end);
 	else if (request->topic.len > 0)
 		ok = backup_find_first_point(s, request->topic, &first);
 	if (!ok)

@@ -246,7 +246,7 @@ static int announce_lost_points(struct erasure *e, const struct target *t)
 {
 	const char *loser = t->former_name[0] ? t->former_name : t->name;
 	const struct list_restore_points_request request = { .topic = str_of(loser),
-							     .topic_id = t->id,
+							     .only_id = t->id,
 							     .max_points = 2 };
 	struct list_restore_points_response r;
 	char first[BACKUP_TIME_BYTES], last[BACKUP_TIME_BYTES];

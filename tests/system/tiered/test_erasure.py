@@ -2,9 +2,11 @@
 
 import json
 import pathlib
+import subprocess
 
 import pytest
-from cluster import wait_for
+from cluster import BUILD, wait_for
+from logins import librdkafka
 from tiered.s3_mock import s3_settings
 from tiered.test_backup import FAST, as_json, outcome, produce, read, store_of, wait_backed_up
 from tiered.test_backup_reading import wait_for_complete_point
@@ -43,6 +45,19 @@ def test_one_command_erases_them_and_says_which_points_go(tiered):
 
     assert as_json(cluster, *DELETE, "kept", "--erase", "--yes")["deleted"] and not is_stored(cluster, b"bad payload")
     check_good_records_have_a_backup(cluster)
+
+
+def test_a_user_who_is_no_superuser_erases_them(tiered):
+    cluster, _, _ = with_bad_record(tiered)
+    cluster.moldau("users", "set", "bob", stdin="secret-password\n")
+    cluster.moldau("acls", "add", "--allow-principal", "User:bob", "--cluster-resource", "--topic", "orders",
+                   "--operation", "All")
+    cluster.moldau("topics", "delete", "orders")
+    wait_backed_up(cluster)
+    login = librdkafka(cluster.bootstrap) | {"sasl.username": "bob", "sasl.password": "secret-password"}
+    options = [word for name, value in login.items() for word in ("-X", f"{name}={value}")]
+    subprocess.run([f"{BUILD}/moldau", *DELETE, "orders", "--erase", "--yes", *options], timeout=300, check=True)
+    assert not is_stored(cluster, b"bad payload")
 
 
 @pytest.mark.parametrize("first, second", [("kept", "orders"), ("orders", "kept")])
