@@ -3,7 +3,7 @@
 # evidence that it requires, or listed in deletions.allow. Otherwise that page would soon lack some places again.
 cd "$1" || exit 2
 status=0
-calls='\b(unlink|unlinkat|truncate|ftruncate|rmdir|fs_remove_tree)\(|DISK_UNLINK|STORE_DELETE'
+calls='\b(unlink|unlinkat|truncate|ftruncate|rmdir|remove|fs_remove_tree|kube_delete)\(|DISK_UNLINK|DISK_TRUNC|STORE_DELETE'
 files=$(grep -rlE --include='*.c' "$calls" src tools)
 for file in $files; do
 	grep -qF "\`${file#src/}\`" docs/internals/deletion.md || grep -qxF "$file" tools/build/deletions.allow || {

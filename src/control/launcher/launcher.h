@@ -99,8 +99,9 @@ struct launcher_calls {
 	json_t *(*find_revision)(struct launcher *l, const struct cluster *cluster);
 	/* For a launcher whose nodes can be stranded: deletes the volume of this number, which was set aside. */
 	int (*delete_volume)(struct launcher *l, const struct node *node, int64_t volume, char *why);
-	/* Likewise. OK once the volume that create_volume() will take exists on a machine that has room for the node,
-	 * and none of its peers (placement.h). The place is held for as long as this is called. */
+	/* For a launcher whose nodes can be stranded: OK once the volume that create_volume() will take exists on a
+	 * machine that has room for the node, and none of its peers (placement.h).
+	 * The place is held for as long as this is called. */
 	int (*reserve_place)(struct launcher *l, struct node *node, uint64_t peers, char *why);
 	/* Called in each pass: looks after the nodes of the control plane's own store, and reports on them. */
 	void (*maintain_store)(struct launcher *l, struct control *control);
