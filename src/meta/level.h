@@ -29,6 +29,7 @@ enum meta_level {			/* stored; one for each release */
 	META_LEVEL_RESTORE_POINTS,	/* commit 9b192879: restore points, handovers, history ids, ELECT-4 */
 	META_LEVEL_STREAMS,		/* release 0.6.0: streams groups, dead letters of share groups */
 	META_LEVEL_EXCHANGES,		/* release 0.7.0: topics that change names, or lie in another directory */
+	META_LEVEL_BUDGETS,		/* release 0.8.0: no new format; it tells this release's nodes from the last */
 };
 
 /*
@@ -36,7 +37,7 @@ enum meta_level {			/* stored; one for each release */
  * with the name of its own level instead, or the next release would turn it off in every cluster that is not yet
  * finalized. tools/build/check-levels.sh lists the files that may use this name.
  */
-#define META_LEVEL_NEWEST META_LEVEL_EXCHANGES
+#define META_LEVEL_NEWEST META_LEVEL_BUDGETS
 
 /* m must follow META_LEVEL_DIRECTORY. To tell levels below META_LEVEL_BACKUPS apart, it must follow /brokers too. */
 enum meta_level meta_level(const struct meta *m);

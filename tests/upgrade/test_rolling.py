@@ -156,7 +156,7 @@ def finalize(cluster):
     wait_for("all nodes are upgraded", lambda: status(cluster)["can_finalize"])
     assert "raised the feature level" in cluster.moldau("upgrade", "finalize").stdout
     for broker in cluster.brokers.values():
-        wait_for("the directory has the level", lambda b=broker: "moldau.feature.level=7" in
+        wait_for("the directory has the level", lambda b=broker: "moldau.feature.level=8" in
                  Path(b.log_dir, "meta.properties").read_text())
 
 
@@ -201,11 +201,11 @@ def test_forward_back_and_forward_under_load(tmp_path, earlier, level):
         wait_for("health", lambda: cluster.moldau("health", check=False).returncode == 0)
 
 
-@pytest.mark.parametrize("earlier", [LAST, WITHOUT_LEVELS], ids=["0.4.0", "0.3.0"])
+@pytest.mark.parametrize("earlier", [WITHOUT_BUDGET, LAST, WITHOUT_LEVELS], ids=["0.7.0", "0.4.0", "0.3.0"])
 def test_every_node_must_be_up_and_upgraded_and_none_can_go_back_afterwards(earlier):
     with hosts(earlier) as cluster:
         cluster.create_topic("plain", PARTITIONS)
-        assert earlier == LAST or "earlier release" in cluster.moldau("upgrade", "status", check=False).stderr
+        assert "earlier release" in cluster.moldau("upgrade", "status", check=False).stderr
         for number in 1, 2:
             restart_quorum_node(cluster, number, BUILD)
             restart_broker(cluster, number, BUILD)

@@ -2,6 +2,7 @@
 #include "admin_command.h"
 #include "base/array.h"
 #include "cluster_admin.h"
+#include "meta/level.h"
 #include "wire/kafka_error.h"
 #include "wire/mirror_gen.h"
 
@@ -44,6 +45,11 @@ static int show_status(struct kc *k, const struct cli *c)
 		return status;
 	if (r.error_code != KAFKA_NONE)
 		return kc_refused(what, r.error_code, r.error_message);
+	/* A broker measures the nodes by its own release, so before an upgrade it calls them all upgraded. */
+	if (r.newest_level < META_LEVEL_NEWEST)
+		fputs("warning: the broker that responded runs an earlier release than this command, "
+		      "and compares the nodes with its own release\n",
+		      stderr);
 	bool finalized = r.level >= r.newest_level;
 
 	if (cli_json(c)) {

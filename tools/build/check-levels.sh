@@ -11,6 +11,7 @@ src/meta/admin/upgrade.c
 src/meta/level.c
 src/quorum/controller/service.c
 src/quorum/main.c
+tools/admin/upgrade.c
 '
 found=$(grep -rnw META_LEVEL_NEWEST src tools --include='*.[ch]' | grep -vE '^[^:]*:[0-9]+:(#define|[[:space:]]*/?\*)' |
 	grep -vF "$(echo "$allowed" | sed -n 's/..*/&:/p')")
