@@ -2,6 +2,8 @@
 #include "os/crypto/tls_os.h"
 
 #include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
@@ -20,6 +22,7 @@
 #define RECORD 16384			/* bytes of one TLS record: pieces are gathered up to it */
 #define BULK_BYTES (8 * RECORD)		/* read or encrypted at once; they stay in the second-level cache */
 #define SEALED_MAX (2 * BULK_BYTES)	/* of those as records, with room for the protocol's own */
+#define CLOSED_IN_HANDSHAKE "it closed the connection during the handshake"
 
 struct tls_os {
 	SSL_CTX *ctx;
@@ -259,7 +262,7 @@ static void make_socket_method(void)
 	BIO_meth_set_ctrl(socket_method, control_socket);
 }
 
-static bool use_bulk_io(struct tls_conn *c, int fd)
+static bool use_bulk_io(struct tls_conn *c)
 {
 	static CRYPTO_ONCE once = CRYPTO_ONCE_STATIC_INIT;	/* a program may have a loop on each of its threads */
 	BIO *bio = CRYPTO_THREAD_run_once(&once, make_socket_method) && socket_method ? BIO_new(socket_method) : NULL;
@@ -267,7 +270,6 @@ static bool use_bulk_io(struct tls_conn *c, int fd)
 	if (!bio)
 		return false;
 	c->bulk = true;
-	c->fd = fd;
 	buf_init(&c->sealed, SEALED_MAX);
 	BIO_set_data(bio, c);
 	BIO_set_init(bio, 1);
@@ -280,7 +282,8 @@ static struct tls_conn *conn_new(struct tls_os *t, int fd)
 	struct tls_conn *c = mem_alloc(sizeof *c);
 
 	c->ssl = SSL_new(t->ctx);
-	if (!c->ssl || SSL_set_fd(c->ssl, fd) != 1 || (t->bulk && !use_bulk_io(c, fd))) {
+	c->fd = fd;
+	if (!c->ssl || SSL_set_fd(c->ssl, fd) != 1 || (t->bulk && !use_bulk_io(c))) {
 		tls_free(c);
 		return NULL;
 	}
@@ -378,7 +381,7 @@ static void explain(struct tls_conn *c, unsigned long e)
 		 reason == SSL_R_PACKET_LENGTH_TOO_LONG || reason == SSL_R_BAD_PACKET_LENGTH)
 		words = "it does not speak TLS";
 	else if (is_cut_off(e))
-		words = "it closed the connection during the handshake";
+		words = CLOSED_IN_HANDSHAKE;
 	bool theirs = verified == X509_V_OK && reason >= SSL_AD_REASON_OFFSET && reason < SSL_AD_REASON_OFFSET + 256;
 
 	snprintf(c->why, sizeof c->why, "%s%.120s%s", theirs ? "the other side says: " : "",
@@ -390,8 +393,33 @@ const char *tls_why(const struct tls_conn *c)
 	return c->why[0] ? c->why : NULL;
 }
 
+/*
+ * The client has sent its first message, and has given up before the server came to it. A server that had fallen behind
+ * would otherwise spend all its time on signatures for such clients, and so be too late for their next attempts too.
+ */
+static bool is_abandoned(const struct tls_conn *c)
+{
+	struct tcp_info info;
+	socklen_t len = sizeof info;
+	uint8_t record_type;
+
+	if (!SSL_is_server(c->ssl) || BIO_number_read(SSL_get_rbio(c->ssl)) > 0)
+		return false;
+	if (getsockopt(c->fd, IPPROTO_TCP, TCP_INFO, &info, &len) != 0)
+		return false;
+	if (info.tcpi_state != TCP_CLOSE_WAIT && info.tcpi_state != TCP_CLOSE)
+		return false;
+	/* OpenSSL refuses other bytes cheaply, and with a better reason. */
+	return recv(c->fd, &record_type, 1, MSG_PEEK | MSG_DONTWAIT) == 1 && record_type == SSL3_RT_HANDSHAKE;
+}
+
 int tls_handshake(struct tls_conn *c, bool *ret_write)
 {
+	*ret_write = false;
+	if (is_abandoned(c)) {
+		snprintf(c->why, sizeof c->why, CLOSED_IN_HANDSHAKE);
+		return E_CLOSED;
+	}
 	int got = SSL_do_handshake(c->ssl), e = SSL_get_error(c->ssl, got);
 
 	*ret_write = e == SSL_ERROR_WANT_WRITE;

@@ -189,6 +189,20 @@ def test_a_plain_quorum_tells_those_who_want_tls(authority):
     q.finish()
 
 
+def test_no_handshake_is_computed_for_a_client_that_has_given_up(authority):
+    q = secured(authority, 1)
+    node, hello = q.nodes[1], ssl.MemoryBIO()
+    with pytest.raises(ssl.SSLWantReadError):
+        strict_context(cafile=authority.ca).wrap_bio(ssl.MemoryBIO(), hello, server_hostname="127.0.0.1").do_handshake()
+    with socket.create_connection(("127.0.0.1", node.port), 60) as client:
+        # With MSG_MORE, the end of the stream arrives in the same packet as the ClientHello.
+        client.sendall(hello.read(), socket.MSG_MORE)
+        client.shutdown(socket.SHUT_WR)
+        assert client.recv(1) == b""
+    refused(node, "closed the connection during the handshake")
+    q.finish()
+
+
 def authority_options(authority, name):
     authority.node(name)
     return authority.options(name)
