@@ -228,8 +228,8 @@ def test_resume_shows_its_plan_after_a_restore_and_names_the_choices_for_unknown
         wait_for("rows", lambda: count_rows(lake, "sales.orders") == 5)
         cluster.moldau("topics", "restore", "orders", "--at", point, "--yes")
         produce(plane, [5], "--cluster", "shop")
-        wait_for("the plan", lambda: "3 delivered, 0 not known, 1 to add, 2 undone"
-                 in channels("resume", "lake", "--dry-run").stdout, 90)
+        wait_for("the plan", lambda: (preview := channels("resume", "lake", "--dry-run")).returncode == 0
+                 and "3 delivered, 0 not known, 1 to add, 2 undone" in preview.stdout, 90)
         resumed = channels("resume", "lake")
         assert resumed.returncode == 0 and "DELETE FROM sales.orders\n" in resumed.stdout, resumed
         wait_for("the new row", lambda: count_rows(lake, "sales.orders") == 6)
