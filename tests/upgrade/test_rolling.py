@@ -237,6 +237,17 @@ def test_every_node_must_be_up_and_upgraded_and_none_can_go_back_afterwards(earl
         assert exit_status != 0 and "newer version" in output, output
 
 
+def test_a_broker_of_the_earlier_release_does_not_make_a_half_done_upgrade_look_finalized():
+    with hosts(WITHOUT_BUDGET) as cluster:
+        restart_quorum_node(cluster, 3, BUILD)
+        assert_finalize_refused(cluster, "A broker runs an earlier release")
+        restart_broker(cluster, 3, BUILD)
+        assert_finalize_refused(cluster, "runs an earlier release")
+        wait_for("only the nodes of host 3 are upgraded", lambda: all(
+            node["state"] == ("upgraded" if node["id"] == 3 else "earlier release")
+            for node in status(cluster)["nodes"]))
+
+
 def test_a_quorum_restored_from_before_learns_the_level_from_the_brokers():
     with hosts(LAST) as cluster:
         cluster.create_topic("plain", PARTITIONS)

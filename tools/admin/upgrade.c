@@ -32,24 +32,38 @@ static json_t *render_nodes(const struct describe_upgrade_response *r)
 	return rows;
 }
 
+static int request_status(struct kc *k, const char *what, struct describe_upgrade_response *r)
+{
+	struct describe_upgrade_request q;
+
+	wire_init(&wire_describe_upgrade_request, &q);
+	int status = admin_command_call(k, KC_ANY, KAFKA_DESCRIBE_UPGRADE, &q, r, what);
+
+	if (status != CLI_OK)
+		return status;
+	/* A broker measures the nodes by its own release. An old one would call a half-done upgrade finalized. */
+	for (int32_t i = 0; i < r->nodes_n; i++) {
+		if (r->nodes[i].level <= r->newest_level)
+			continue;
+		r->newest_level = r->nodes[i].level;
+		r->blocker = STR("A broker runs an earlier release. Upgrade every node.");
+	}
+	return CLI_OK;
+}
+
 static int show_status(struct kc *k, const struct cli *c)
 {
 	const char *what = "cannot read the state of the upgrade";
-	struct describe_upgrade_request q;
 	struct describe_upgrade_response r;
-
-	wire_init(&wire_describe_upgrade_request, &q);
-	int status = admin_command_call(k, KC_ANY, KAFKA_DESCRIBE_UPGRADE, &q, &r, what);
+	int status = request_status(k, what, &r);
 
 	if (status != CLI_OK)
 		return status;
 	if (r.error_code != KAFKA_NONE)
 		return kc_refused(what, r.error_code, r.error_message);
-	/* A broker measures the nodes by its own release, so before an upgrade it calls them all upgraded. */
+	/* Before the first node is upgraded, the status is still that of the previous upgrade. */
 	if (r.newest_level < META_LEVEL_NEWEST)
-		fputs("warning: the broker that responded runs an earlier release than this command, "
-		      "and compares the nodes with its own release\n",
-		      stderr);
+		fputs("warning: all running nodes have an earlier release than this command\n", stderr);
 	bool finalized = r.level >= r.newest_level;
 
 	if (cli_json(c)) {
@@ -74,8 +88,14 @@ static int finalize(struct kc *k, const struct cli *c)
 	const char *what = "cannot finalize the upgrade";
 	struct finalize_upgrade_request q = { .validate_only = cli_has(c, "dry-run") };
 	struct finalize_upgrade_response r;
-	int status = admin_command_call(k, KC_ANY, KAFKA_FINALIZE_UPGRADE, &q, &r, what);
+	struct describe_upgrade_response before;
+	int status = request_status(k, what, &before);
 
+	if (status != CLI_OK)
+		return status;
+	if (before.error_code == KAFKA_NONE && before.blocker.len >= 0)
+		return kc_refused(what, KAFKA_INVALID_UPDATE_VERSION, before.blocker);
+	status = admin_command_call(k, KC_ANY, KAFKA_FINALIZE_UPGRADE, &q, &r, what);
 	if (status != CLI_OK)
 		return status;
 	if (r.error_code != KAFKA_NONE)
