@@ -202,6 +202,24 @@ def test_a_key_that_the_bucket_refuses_replaces_none_that_works():
 
 
 @isolated_with_users
+def test_a_bucket_is_added_although_health_misses_it_on_the_hosts_that_come_later():
+    world = World()
+    world.set_up(options=PATIENT)
+    moldau("topics", "create", "orders")
+    # The check of the bucket precedes that of health. The first one lasts until health has the error.
+    Path("slow-ssh").write_text("""#!/bin/sh
+        case $* in *"tier check --config /etc/moldau/broker.conf"*)
+            until grep -qs backup_impossible health; do moldau health >health; sleep 0.2; done
+        esac
+        exec ssh "$@"
+        """)
+    Path("slow-ssh").chmod(0o755)
+    assert "the cluster is healthy" in apply(*start_bucket(), "--ssh", "./slow-ssh root@%h")
+    assert "backup_impossible" in Path("health").read_text()
+    world.check_logs()
+
+
+@isolated_with_users
 def test_restarts_take_turns_follow_new_programs_and_need_no_quorum():
     world = World()
     hosts = world.set_up(options=PATIENT)

@@ -248,6 +248,9 @@ const char *client_check_health(const struct client_check *check, const struct h
 	json_array_foreach(json_object_get(report, "details"), i, problem) {
 		if (strcmp(get_text(problem, "severity"), "error") != 0)
 			continue;
+		/* Once one broker has a bucket, all others report this. Otherwise no host could be the first. */
+		if (check->is_in_rollout && strcmp(get_text(problem, "code"), "backup_impossible") == 0)
+			continue;
 		const char *key = hosts_format("%s %s %d", get_text(problem, "code"), get_text(problem, "name"),
 					       (int)json_integer_value(json_object_get(problem, "number")));
 

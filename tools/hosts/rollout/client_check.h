@@ -8,6 +8,7 @@ struct client_check {
 	const struct directory *d;
 	const struct inventory_host *host;
 	struct login_option login;
+	bool is_in_rollout;		/* other hosts may still lack the change */
 };
 
 struct health_errors {

@@ -115,7 +115,8 @@ static bool pass_checks(const struct step *step, unsigned checks)
 
 bool rollout_check_host(const struct directory *d, const struct inventory_host *host, unsigned checks)
 {
-	struct step step = { .client = { d, host, administrator_choose_login(d, NULL) }, .tolerated.is_known = true };
+	struct step step = { .client = { .d = d, .host = host, .login = administrator_choose_login(d, NULL) },
+			     .tolerated.is_known = true };
 
 	return pass_checks(&step, checks);
 }
@@ -221,7 +222,7 @@ static bool make_change(const struct step *step, const struct rollout_change *ch
 bool rollout_change_host(const struct directory *d, const struct inventory_host *host,
 			 const struct rollout_change *change, unsigned *passed)
 {
-	struct step step = { .client = { .d = d, .host = host }, .passed_earlier = *passed };
+	struct step step = { .client = { .d = d, .host = host, .is_in_rollout = true }, .passed_earlier = *passed };
 
 	*passed = 0;
 	if (!read_host(&step) || !settle_interrupted_change(&step))
