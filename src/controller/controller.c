@@ -359,7 +359,7 @@ static void plan_partition(struct planner *k, struct meta_topic *t, int32_t inde
 		elect_if_possible(&p, k->m);
 
 	/* A reassignment that removes a working leader ends only after that one has handed over. */
-	if (replace_removed_leader(k, &p) < 0)
+	if (replace_removed_leader(k, &p) < 0 && !partition_removal_needs_syncs(&p, k->m))
 		partition_finish_reassignment(&p);
 	if (p.replicas.n > 1 && p.leader >= 0) {
 		choose_successor(k, &p);

@@ -869,6 +869,26 @@ void partition_finish_reassignment(struct meta_part *p)
 	keep_replicas(p, &target);
 }
 
+bool partition_removal_needs_syncs(const struct meta_part *p, const struct meta *m)
+{
+	if (p->removing == 0 || meta_wanted_durable_copies(m, p) == 0)
+		return false;
+	const struct meta_broker *leader = meta_broker(m, p->leader);
+
+	/* A leader of an earlier release would never end the reassignment. */
+	if (!leader || meta_broker_level(leader) < META_LEVEL_BUDGETS)
+		return false;
+
+	/*
+	 * Up to min_isr - 1 members may lack a durable copy of a committed record (ISR-2). If fewer than min_isr others
+	 * stay, a power loss and a single lost disk could lose the record.
+	 */
+	struct meta_ids target = partition_select_replicas(p, ~(unsigned)p->removing);
+	int32_t certain_copies = intersect_ids(&target, &p->isr).n - (p->min_isr - 1);
+
+	return certain_copies < p->min_isr;
+}
+
 /* ---- writing the result ---- */
 
 /* Whether `a` has a replica that `b` lacks. */

@@ -79,6 +79,8 @@ bool partition_cancel_reassignment(struct meta_part *p);
 int32_t partition_wanted_min_isr(const struct meta_part *p, int32_t configured);
 /* Removes the old replicas if the new ones are in sync and enough of them are. */
 void partition_finish_reassignment(struct meta_part *p);
+/* Whether only the leader may do that, once all members have synced what is committed (ISR-8). */
+bool partition_removal_needs_syncs(const struct meta_part *p, const struct meta *m);
 /* The replicas whose bit is set in `mask`. */
 struct meta_ids partition_select_replicas(const struct meta_part *p, unsigned mask);
 

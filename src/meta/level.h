@@ -29,7 +29,7 @@ enum meta_level {			/* stored; one for each release */
 	META_LEVEL_RESTORE_POINTS,	/* commit 9b192879: restore points, handovers, history ids, ELECT-4 */
 	META_LEVEL_STREAMS,		/* release 0.6.0: streams groups, dead letters of share groups */
 	META_LEVEL_EXCHANGES,		/* release 0.7.0: topics that change names, or lie in another directory */
-	META_LEVEL_BUDGETS,		/* release 0.8.0: no new format; it tells this release's nodes from the last */
+	META_LEVEL_BUDGETS,		/* release 0.8.0: no new format; leaders end some reassignments (ISR-8) */
 };
 
 /*

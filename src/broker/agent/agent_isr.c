@@ -199,6 +199,26 @@ static void review_settings(struct scan *s, struct meta_part *p, const struct im
 	partition_set_isr(p, &isr);
 }
 
+/* ISR-8: the controller cannot see whether the replicas that stay have the committed records on their disks. */
+static void review_reassignment(struct scan *s, struct meta_part *p)
+{
+	if (!partition_removal_needs_syncs(p, s->a->m))
+		return;
+	struct meta_part next = *p;
+
+	partition_finish_reassignment(&next);
+	if (next.removing != 0)
+		return;
+
+	/* A leader that is removed hands over first, or it would lose what it has acknowledged with acks=1. */
+	if (handover_is_possible(p, s->a->m, next.leader))
+		return;
+	if (part_await_durable_members(s->a->env->table, p->slot) == OK)
+		*p = next;
+	else
+		s->again = true;
+}
+
 /* ELECT-4: after a lost disk, a reassignment or a change of settings, the durable copies are counted anew. */
 static void review_durable_copies(struct scan *s, struct meta_part *p, const struct part_role *role)
 {
@@ -423,6 +443,7 @@ static void review_partition(struct scan *s, struct meta_topic *t, int32_t index
 		review_followers(s, p);
 		partition_remove_full_followers(p, s->a->m);
 		review_settings(s, p, conf);
+		review_reassignment(s, p);
 		review_durable_copies(s, p, &role);
 		if (p->hands_over)
 			review_handover(s, p, &view);

@@ -132,6 +132,34 @@ Test(elections, a_former_member_that_lost_its_disk_does_not_count)
 	cr_assert_eq(report(3, 12), 3);
 }
 
+static void reassign_under_leader_of(enum meta_level level, struct meta_ids target)
+{
+	for (uint32_t i = 0; i < bed.m->brokers_n; i++) {
+		bed.m->brokers[i].details.present = true;
+		bed.m->brokers[i].details.level = level;
+	}
+	cr_assert(partition_reassign(&p, &target));
+	store();
+	run_controller(2000);
+}
+
+Test(elections, the_controller_removes_no_replica_that_may_have_one_of_the_last_two_durable_copies)
+{
+	open_partition(IDS(1, 2, 3, 4), 2, META_LEVEL_RESTORE_POINTS);
+	reassign_under_leader_of(META_LEVEL_BUDGETS, IDS(1, 2, 3));
+	cr_assert_eq(p.replicas.n, 3);
+	reassign_under_leader_of(META_LEVEL_BUDGETS, IDS(1, 2));
+	cr_assert_eq(p.replicas.n, 3);
+	cr_assert(partition_removal_needs_syncs(&p, bed.m));
+}
+
+Test(elections, a_reassignment_does_not_wait_for_a_leader_that_cannot_end_it)
+{
+	open_partition(IDS(1, 2, 3), 2, META_LEVEL_RESTORE_POINTS);
+	reassign_under_leader_of(META_LEVEL_EXCHANGES, IDS(1, 2));
+	cr_assert_eq(p.replicas.n, 2);
+}
+
 Test(elections, a_removed_replica_may_take_a_durable_copy_with_it)
 {
 	open_partition(IDS(1, 2, 3), 2, META_LEVEL_RESTORE_POINTS);
