@@ -62,6 +62,7 @@ struct copy_partition {
 	uint64_t source_end_us;		/* when that was last asked for without a Fetch */
 	bool in_session, is_listed;	/* is_listed: in the outstanding ListOffsets */
 	struct fetch_position sent;	/* that the session has */
+	int64_t listed_end;		/* the last source_end that ListOffsets has returned */
 	bool needs_source_start;
 	uint32_t out_of_range;		/* responses in a row */
 
@@ -179,6 +180,9 @@ struct fetch_position partition_position(const struct copy_partition *p);
 void partition_note_fetch(struct copy_partition *p, int64_t sent_ms);
 void partition_apply_response(struct copy_partition *p, const struct fetch_response_partition_data *data);
 void partition_set_source_start(struct copy_partition *p, int64_t offset);
+/* Whether ListOffsets has to confirm the source's end. Its result goes to partition_set_source_end(). */
+bool partition_doubts_source_end(const struct copy_partition *p);
+void partition_set_source_end(struct copy_partition *p, int64_t offset);
 /* Does what needs no response: follows the log start, and stops the partition. Returns whether more is due soon. */
 bool partition_keep_up(struct copy_partition *p);
 /* All followers in sync have this log, in this leader epoch. */

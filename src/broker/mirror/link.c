@@ -89,7 +89,7 @@ static void take_offset(struct link *link, struct str topic,
 	else if (earliest)
 		partition_set_source_start(p, found->offset);
 	else
-		p->source_end = found->offset;
+		partition_set_source_end(p, found->offset);
 }
 
 static void take_offsets(struct link *link, const struct kafka_result *result, bool earliest)
@@ -118,7 +118,11 @@ static bool needs_offset(const struct copy_partition *p, bool earliest, uint64_t
 {
 	if (earliest)
 		return p->needs_source_start && now >= p->retry_us;
-	return !p->in_session && (p->obstacle || p->error || p->failure) && now >= p->source_end_us + END_PERIOD_US;
+	if (now < p->source_end_us + END_PERIOD_US)
+		return false;
+	if (partition_doubts_source_end(p))
+		return true;
+	return !p->in_session && (p->obstacle || p->error || p->failure);
 }
 
 static bool send_list_offsets(struct link *link, bool earliest, uint64_t now)

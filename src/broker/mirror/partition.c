@@ -289,6 +289,23 @@ void partition_set_source_start(struct copy_partition *p, int64_t offset)
 		   "partition=%s-%d from=%lld to=%lld", p->topic->name, p->index, (long long)had, (long long)offset);
 }
 
+/*
+ * The source seems to be empty. But a new leader's high watermark may only have been raised to a log start inside a
+ * batch. A log that was filled up to there could never take that batch. Unlike Fetch, ListOffsets fails until the high
+ * watermark is current (KIP-207).
+ */
+bool partition_doubts_source_end(const struct copy_partition *p)
+{
+	return p->end < p->source_end && p->source_end == lowest_offset(p) && p->listed_end != p->source_end;
+}
+
+void partition_set_source_end(struct copy_partition *p, int64_t offset)
+{
+	if (partition_doubts_source_end(p))
+		p->topic->copier->upkeep_us = 0;
+	p->source_end = p->listed_end = offset;
+}
+
 /* ---- tombstones ---- */
 
 static bool is_healthy(const struct copy_partition *p)
@@ -490,6 +507,9 @@ static bool follow_log_start(struct copy_partition *p, const struct part_view *v
 	struct role_env *env = process_of(p)->env;
 	int64_t start = lowest_offset(p);
 	uint64_t wake = 0;
+
+	if (partition_doubts_source_end(p))
+		return false;
 
 	/* Otherwise the first batch tells where to fill up to: the start may lie inside it. */
 	if (p->end < start && p->source_end == start && start - p->end <= GAP_MAX && p->phase == PHASE_COPY &&
