@@ -83,6 +83,7 @@ void replica_adopt_offsets(struct fetcher *f, struct replica *r)
 struct cold_header {
 	struct disk_op op;
 	struct fetcher *f;
+	uint32_t slot;
 	struct part_range range;
 };
 
@@ -91,13 +92,15 @@ static void on_header_warmed(struct disk_op *op, int err)
 {
 	struct cold_header *cold = op->buf;
 
-	(void)err;
+	/* A digest may need many pages. If each doubled the pause, a copy would stand still for seconds. */
+	if (err == OK)
+		cold->f->replicas[cold->slot].backoff_us = 0;
 	cold->f->warming--;
 	part_range_release(cold->f->env->table, &cold->range);
 	mem_free(cold);
 }
 
-static void warm_header(struct fetcher *f, struct part_range *range)
+static void warm_header(struct fetcher *f, uint32_t slot, struct part_range *range)
 {
 	if (f->warming == WARMING_MAX) {
 		part_range_release(f->env->table, range);
@@ -105,7 +108,7 @@ static void warm_header(struct fetcher *f, struct part_range *range)
 	}
 	struct cold_header *cold = mem_alloc(sizeof *cold);
 
-	*cold = (struct cold_header){ .f = f, .range = *range };
+	*cold = (struct cold_header){ .f = f, .slot = slot, .range = *range };
 	cold->op = (struct disk_op){ .what = DISK_WARM, .file = range->file, .off = range->off, .buf = cold,
 				     .len = (uint32_t)range->len, .done = on_header_warmed };
 	f->warming++;
@@ -125,7 +128,7 @@ bool replica_read_history(struct fetcher *f, struct replica *r, const struct par
 	if (err == OK && (ret->epoch_id == 0 || r->sends_digest))
 		err = part_read_digest(f->env->table, r->slot, v, v->end, PART_DIGEST_BATCHES, &ret->digest, &cold);
 	if (err == E_AGAIN)
-		warm_header(f, &cold);
+		warm_header(f, r->slot, &cold);
 	if (err != OK)
 		back_off(f, r);
 	return err == OK;
