@@ -154,6 +154,7 @@ struct source {				/* a broker that leads partitions which this one follows */
 	bool warned;
 	bool responded;			/* wholly or in part, since the last tick of links.c, */
 	uint32_t silent_ticks;		/* and for how many it has not */
+	bool was_fetching;		/* at the last tick */
 	bool carried_bulk;		/* since that tick, as much as a probe would have */
 	uint32_t partial_bytes;		/* of the response that was arriving at that tick */
 };

@@ -236,7 +236,11 @@ static bool watch_overdue_leaders(struct fetcher *f)
 		}
 		if (s->responded)
 			check_reports_connection(s);
-		if (s->responded || (!s->fetching && s->failing_since_us == 0))
+		/* A Fetch after a pause may be a moment old. A healthy leader would then be suspected. */
+		bool has_waited = s->fetching && s->was_fetching;
+
+		s->was_fetching = s->fetching;
+		if (s->responded || (!has_waited && s->failing_since_us == 0))
 			s->silent_ticks = 0;
 		else
 			s->silent_ticks += f->excused_ticks == 0;
