@@ -13,6 +13,8 @@ from cluster import BUILD
 WITH_NAMESPACES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "with-namespaces")
 NAMESPACES = ["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
 UNSHARE = [WITH_NAMESPACES, *NAMESPACES]
+# Below pytest's own limit, which would end the test without its output.
+LIMIT_SECONDS = int(os.getenv("PYTEST_TIMEOUT", "900")) * 2 // 3
 
 
 def sh(*commands):
@@ -50,7 +52,7 @@ def isolated(test, unshare=tuple(UNSHARE), lack="user namespaces are not availab
                 capture_output=True,
                 text=True,
                 errors="replace",
-                timeout=600,
+                timeout=LIMIT_SECONDS,
                 check=False,
             )
         assert r.returncode == 0, r.stdout[-3000:] + r.stderr[-5000:]
