@@ -229,9 +229,13 @@ class ManagedCluster:
     def quorum_leader(self):
         addresses = self.info()["ZookeeperConnectString"].replace(":2181", ":9093")
         identity, ca = f"{self.dir}/tls/quorum-1.pem", f"{self.dir}/tls/quorum-1.ca.pem"
-        status = self.plane.run(f"{BUILD}/moldau", "quorum", "status", "--quorum", addresses, "--output", "json",
-                                "--tls-certificate", identity, "--tls-key", identity, "--tls-ca", ca)
-        return f"quorum-{json.loads(status.stdout)[0]['leader']}"
+
+        def find():
+            status = self.plane.run(f"{BUILD}/moldau", "quorum", "status", "--quorum", addresses, "--output", "json",
+                                    "--tls-certificate", identity, "--tls-key", identity, "--tls-ca", ca)
+            leader = json.loads(status.stdout)[0].get("leader", -1)
+            return leader >= 0 and f"quorum-{leader}"
+        return wait_for("the quorum has a leader", find, 120)
 
     def create_topic(self, name, partitions, **options):
         admin = AdminClient({"bootstrap.servers": self.bootstrap()})
