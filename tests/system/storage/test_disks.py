@@ -39,7 +39,7 @@ def mounted(tmp_path):
 
 def fill(at):
     """The file that takes all room that is left. A broker that runs there takes some and gives some back meanwhile."""
-    with open(at / "other", "wb", buffering=0) as f:
+    with open(at / "other", "ab", buffering=0) as f:
         def full():
             room = os.statvfs(at)
             if room.f_bavail > 0:
@@ -103,8 +103,7 @@ def test_a_full_disk_refuses_records_while_reads_and_retention_go_on(mounted):
             return told
         for _ in range(1000):
             assert not produce()
-        fill(at)
-        wait_for("no room is left in the last segment either", produce)
+        wait_for("no room is left in the last segment either", lambda: fill(at) and produce(), 120)
         assert set(told) == {ck.KafkaError.KAFKA_STORAGE_ERROR}
         health.wait_for_problem(pair, "disk_full")
         n = len(offsets)
