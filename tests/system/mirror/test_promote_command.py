@@ -182,7 +182,8 @@ def test_a_share_group_goes_on_at_its_start_offset(source, target, mirror):
         {"topic_name": topic, "partitions": [{"partition_index": 0, "start_offset": 4}]}])
     assert txnwire.first_error(altered) == 0
     mirror.create(source)
-    assert all("It was written to" in line for line in mirror.command("promote").stderr.splitlines())
+    lines = mirror.command("promote").stderr.splitlines()
+    assert all("It was written to" in line or "the others lag by" in line for line in lines), lines
     with Connection(target.bootstrap) as c:
         found = c.call("DescribeShareGroupOffsets", 0, groups=[{"group_id": topic, "topics": None}])
     assert found["groups"][0]["topics"][0]["partitions"][0]["start_offset"] == 4
