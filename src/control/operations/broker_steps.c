@@ -211,7 +211,11 @@ enum step_result step_cancel_moves(struct operation *op)
 
 	for (uint32_t t = 0; t < meta->topics_n; t++)
 		for (int32_t p = 0; p < meta->topics[t]->parts_n && request.topics_n < CANCELLED_MOVES_MAX; p++) {
-			if ((meta->topics[t]->parts[p].adding | meta->topics[t]->parts[p].removing) == 0)
+			/*
+			 * A cancelled move may take a moment to remove its new replica. Cancelling that removal would
+			 * leave the partition with a replica too many.
+			 */
+			if (meta->topics[t]->parts[p].adding == 0)
 				continue;
 			partitions[request.topics_n].partition_index = p;
 			partitions[request.topics_n].replicas_n = -1;
