@@ -1,6 +1,7 @@
 /* admin.c - see admin.h. Error codes are those of Kafka's ReplicationControlManager. */
 #include "controller/admin.h"
 
+#include "base/assert.h"
 #include "base/minmax.h"
 #include "controller/handover.h"
 #include "controller/partition.h"
@@ -212,11 +213,18 @@ int16_t admin_cancel_reassignment(const struct meta *m, struct meta_part *p, str
 		return refuse(ret_message, KAFKA_INVALID_REPLICA_ASSIGNMENT,
 			      STR("Unable to revert the assignment: fewer than min.insync.replicas of the original "
 				  "replicas are in sync. Wait for them, or reassign the partition."));
-	/* An added replica that leads already hands over first, as at the end of a reassignment. */
-	bool hands_over = handover_is_possible(p, m, cancelled.leader) && cancelled.isr.n >= p->min_isr &&
-			  partition_reassign(&returning, &cancelled.replicas);
+	bool fits = partition_reassign(&returning, &cancelled.replicas);
 
-	*p = hands_over ? returning : cancelled;
+	must(fits);		/* it adds no replica */
+
+	/* An added replica that leads already hands over first, as at the end of a reassignment. */
+	bool hands_over = handover_is_possible(p, m, cancelled.leader) && cancelled.isr.n >= p->min_isr;
+
+	/* An added replica that has been in sync may have one of the last durable copies of a record (ISR-8). */
+	bool removes_copy = partition_count_removed_copies(p, &cancelled.replicas) > 0;
+	bool awaits_syncs = removes_copy && partition_removal_needs_syncs(&returning, m);
+
+	*p = hands_over || awaits_syncs ? returning : cancelled;
 	return KAFKA_NONE;
 }
 

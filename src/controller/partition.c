@@ -743,17 +743,23 @@ static struct meta_ids intersect_ids(const struct meta_ids *a, const struct meta
 	return both;
 }
 
-static void set_replicas(struct meta_part *p, const struct meta_ids *kept)
+int32_t partition_count_removed_copies(const struct meta_part *p, const struct meta_ids *kept)
 {
-	int32_t copies = p->durable_copies;
+	int32_t copies = 0;
 
-	/* Each removed replica may take a durable copy with it, on which no election may count any more. */
 	for (int32_t i = 0; i < p->replicas.n; i++) {
 		int32_t id = p->replicas.v[i];
 
 		if (!meta_ids_has(kept, id) && may_hold_durable_copy(p, id))
-			copies--;
+			copies++;
 	}
+	return copies;
+}
+
+static void set_replicas(struct meta_part *p, const struct meta_ids *kept)
+{
+	/* Each removed replica may take a durable copy with it, on which no election may count any more. */
+	int32_t copies = p->durable_copies - partition_count_removed_copies(p, kept);
 
 	/* The longest log may be that of a removed replica. */
 	if (intersect_ids(&p->reported, kept).n < p->reported.n)

@@ -81,6 +81,8 @@ int32_t partition_wanted_min_isr(const struct meta_part *p, int32_t configured);
 void partition_finish_reassignment(struct meta_part *p);
 /* Whether only the leader may do that, once all members have synced what is committed (ISR-8). */
 bool partition_removal_needs_syncs(const struct meta_part *p, const struct meta *m);
+/* How many of the replicas outside `kept` may hold a durable copy of a committed record. */
+int32_t partition_count_removed_copies(const struct meta_part *p, const struct meta_ids *kept);
 /* The replicas whose bit is set in `mask`. */
 struct meta_ids partition_select_replicas(const struct meta_part *p, unsigned mask);
 

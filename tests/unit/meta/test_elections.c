@@ -1,4 +1,5 @@
 /* test_elections.c - which reports elect a leader (ELECT-4), and how a working leader is replaced (HANDOVER-1, -2). */
+#include "controller/admin.h"
 #include "controller/controller.h"
 #include "controller/handover.h"
 #include "controller/partition.h"
@@ -151,6 +152,29 @@ Test(elections, the_controller_removes_no_replica_that_may_have_one_of_the_last_
 	reassign_under_leader_of(META_LEVEL_BUDGETS, IDS(1, 2));
 	cr_assert_eq(p.replicas.n, 3);
 	cr_assert(partition_removal_needs_syncs(&p, bed.m));
+}
+
+Test(elections, a_cancellation_waits_for_syncs_only_if_a_new_replica_has_been_in_sync)
+{
+	struct str message;
+
+	open_partition(IDS(1, 2), 2, META_LEVEL_RESTORE_POINTS);
+	reassign_under_leader_of(META_LEVEL_BUDGETS, IDS(1, 3, 4));
+	struct meta_part copying = p;
+
+	cr_assert_eq(admin_cancel_reassignment(bed.m, &copying, &message), KAFKA_NONE);
+	cr_assert_eq(copying.replicas.n, 2);
+
+	partition_add_to_isr(&p, 3);
+	cr_assert_eq(admin_cancel_reassignment(bed.m, &p, &message), KAFKA_NONE);
+	store();
+	run_controller(3000);
+	cr_assert(meta_ids_has(&p.isr, 3));
+	cr_assert_eq(p.adding, 0);
+
+	partition_finish_reassignment(&p);
+	cr_assert_eq(p.replicas.n, 2);
+	cr_assert(meta_ids_has(&p.replicas, 1) && meta_ids_has(&p.replicas, 2));
 }
 
 Test(elections, a_reassignment_does_not_wait_for_a_leader_that_cannot_end_it)
