@@ -1,5 +1,6 @@
 # Pure: fencing, elections and changes of the ISR.
-CONTROLLER_SOURCES = %D%/controller.c %D%/controller.h %D%/partition.c %D%/partition.h %D%/restore.c \
+CONTROLLER_SOURCES = %D%/controller.c %D%/controller.h %D%/partition.c %D%/partition.h %D%/partition_write.c \
+	%D%/restore.c \
 	%D%/restore.h %D%/handover.c %D%/handover.h
 noinst_LIBRARIES += src/controller/libcontroller.a
 src_controller_libcontroller_a_SOURCES = $(CONTROLLER_SOURCES) %D%/admin.c %D%/admin.h %D%/planner.c %D%/planner.h \

@@ -38,7 +38,6 @@
 #include "base/mutant.h"
 #include "meta/level.h"
 
-#define VALUE_MAX 4096			/* bytes of a partition's node */
 #define RANK_CAN_COMMIT 2
 #define RANK_NOT_CUT_OFF 1
 #define RANK_CONNECTED (RANK_CAN_COMMIT + RANK_NOT_CUT_OFF)
@@ -57,11 +56,6 @@ static void remove_id(struct meta_ids *ids, int32_t id)
 		if (ids->v[i] != id)
 			ids->v[n++] = ids->v[i];
 	ids->n = n;
-}
-
-static bool same_ids(const struct meta_ids *a, const struct meta_ids *b)
-{
-	return a->n == b->n && memcmp(a->v, b->v, (size_t)a->n * sizeof a->v[0]) == 0;
 }
 
 static bool is_alive(const struct meta *m, int32_t id)
@@ -108,7 +102,7 @@ static void retire_candidates(struct meta_part *p)
 }
 
 /* Without the number of copies, no election can tell whether enough former candidates have reported. */
-static void set_durable_copies(struct meta_part *p, int32_t copies)
+void partition_set_durable_copies(struct meta_part *p, int32_t copies)
 {
 	p->durable_copies = max(copies, 0);
 	if (p->durable_copies == 0)
@@ -222,7 +216,7 @@ bool partition_drop_candidate(struct meta_part *p, int32_t id)
 	 * look as after a restore of the quorum, and would elect an outdated or empty log.
 	 */
 	if (partition_is_candidate(p, id) && count_all_candidates(p) == 1) {
-		set_durable_copies(p, 0);
+		partition_set_durable_copies(p, 0);
 		return false;
 	}
 	partition_mark_unclean(p, id);
@@ -232,7 +226,7 @@ bool partition_drop_candidate(struct meta_part *p, int32_t id)
 	/*
 	 * Its copy may have been one of those counted. With the old number, an election would stop waiting too early.
 	 */
-	set_durable_copies(p, p->durable_copies - 1);
+	partition_set_durable_copies(p, p->durable_copies - 1);
 
 	/* The other replicas must now compare their logs with the longest, and the reports so far lack its epoch. */
 	if (needs_all_reports(p))
@@ -353,7 +347,7 @@ void partition_reset(struct meta_part *p)
 	p->elr.n = 0;
 	p->last_known_elr.n = 0;
 	p->hands_over = false;
-	set_durable_copies(p, 0);
+	partition_set_durable_copies(p, 0);
 
 	/* The reassignment may have ended since. Cancelling it would then drop the replica that has the records. */
 	p->adding = 0;
@@ -580,7 +574,7 @@ void partition_elect_unclean(struct meta_part *p, int32_t id)
 	p->isr = (struct meta_ids){ .v = { id }, .n = 1 };
 	p->elr.n = 0;
 	p->last_known_elr.n = 0;
-	set_durable_copies(p, 0);
+	partition_set_durable_copies(p, 0);
 	partition_elect(p, id);
 }
 
@@ -765,7 +759,7 @@ static void set_replicas(struct meta_part *p, const struct meta_ids *kept)
 	if (intersect_ids(&p->reported, kept).n < p->reported.n)
 		clear_reports(p);
 	p->former = intersect_ids(&p->former, kept);
-	set_durable_copies(p, copies);
+	partition_set_durable_copies(p, copies);
 	p->replicas = *kept;
 	p->adding = 0;
 	p->removing = 0;
@@ -893,112 +887,4 @@ bool partition_removal_needs_syncs(const struct meta_part *p, const struct meta 
 	int32_t certain_copies = intersect_ids(&target, &p->isr).n - (p->min_isr - 1);
 
 	return certain_copies < p->min_isr;
-}
-
-/* ---- writing the result ---- */
-
-/* Whether `a` has a replica that `b` lacks. */
-static bool has_other_replica(const struct meta_part *a, const struct meta_part *b)
-{
-	return intersect_ids(&a->replicas, &b->replicas).n < a->replicas.n;
-}
-
-static bool same_leadership(const struct meta_part *a, const struct meta_part *b)
-{
-	if (a->leader != b->leader || a->leader_epoch != b->leader_epoch || a->partition_epoch != b->partition_epoch)
-		return false;
-	if (a->hands_over != b->hands_over)
-		return false;
-	return !a->hands_over || a->successor == b->successor;
-}
-
-static bool same_replicas(const struct meta_part *a, const struct meta_part *b)
-{
-	return same_ids(&a->replicas, &b->replicas) && a->adding == b->adding && a->removing == b->removing;
-}
-
-static bool same_candidates(const struct meta_part *a, const struct meta_part *b)
-{
-	return same_ids(&a->isr, &b->isr) && same_ids(&a->elr, &b->elr) &&
-	       same_ids(&a->last_known_elr, &b->last_known_elr) && same_ids(&a->former, &b->former);
-}
-
-static bool same_durability(const struct meta_part *a, const struct meta_part *b)
-{
-	return a->min_isr == b->min_isr && a->synced == b->synced && a->durable_copies == b->durable_copies &&
-	       uuid_eq(&a->lost_directory, &b->lost_directory);
-}
-
-static bool same_reports(const struct meta_part *a, const struct meta_part *b)
-{
-	return same_ids(&a->reported, &b->reported) && a->committed_end == b->committed_end;
-}
-
-static bool same_state(const struct meta_part *a, const struct meta_part *b)
-{
-	return same_leadership(a, b) && same_replicas(a, b) && same_candidates(a, b) && same_durability(a, b) &&
-	       same_reports(a, b);
-}
-
-static int32_t next_leader_epoch(const struct control *x, const struct meta_part *now, const struct meta_part *next)
-{
-	int32_t epoch = next->leader_epoch;
-	bool loses_replica = has_other_replica(now, next);
-
-	/*
-	 * A removed replica may be added again at once, with an empty log. In the same epoch it would join the ISR on
-	 * the progress that its last Fetch had told.
-	 */
-	if (next->leader != now->leader || loses_replica)
-		epoch++;
-	if (next->leader < 0)
-		return epoch;
-
-	/* Clients have seen the epochs that the restore has lost, and ignore a leader with a lower one. */
-	if (partition_is_reset(now))
-		epoch = meta_restore_first_epoch(&x->m->restore, epoch);
-
-	/*
-	 * The whole ISR was down, so the cluster may have been put back from a copy that nobody has noticed. The time
-	 * usually lifts the epoch above those of the lost history, which its clients have seen.
-	 */
-	if (next->replicas.n > 1 && !meta_ids_has(&now->isr, next->leader))
-		epoch = meta_lift_epoch(epoch, x->now_ms);
-	return epoch;
-}
-
-bool partition_propose(struct control *x, const struct meta_topic *t, int32_t index, const struct meta_part *next)
-{
-	const struct meta_part *now = &t->parts[index];
-	struct buf value;
-
-	if (same_state(now, next))
-		return false;
-	struct meta_part p = *next;
-	int32_t wanted_copies = meta_wanted_durable_copies(x->m, &p);
-
-	/* After min_isr has fallen, new records get fewer copies, and an election must not count on the old number. */
-	if (p.durable_copies > wanted_copies)
-		set_durable_copies(&p, wanted_copies);
-	p.partition_epoch = now->partition_epoch + 1;
-	p.leader_epoch = next_leader_epoch(x, now, next);
-
-	/*
-	 * An agent deletes a replica only if its metadata cache is as new as /topics. Otherwise one with an outdated
-	 * cache could delete the replica that is being added here.
-	 */
-	if (has_other_replica(next, now))
-		control_touch_topics(x);
-
-	/* The topic may have been deleted and created again, and the new partition's node has the same versions. */
-	control_check_topics(x);
-	buf_init(&value, VALUE_MAX);
-	meta_put_part(&value, &p);
-	control_op(x, META_SET, control_path(x, "/topics", str_of(t->name), index), &value, now->version);
-	return true;
-}
-
-struct str partition_broker_state_path(struct control *x, int32_t id)
-{
-	return control_num(x, "/brokers/", id, "/state", 0, "");
 }

@@ -86,6 +86,9 @@ int32_t partition_count_removed_copies(const struct meta_part *p, const struct m
 /* The replicas whose bit is set in `mask`. */
 struct meta_ids partition_select_replicas(const struct meta_part *p, unsigned mask);
 
+/* Sets the number of durable copies on which elections may count. 0 or less means that it is unknown. */
+void partition_set_durable_copies(struct meta_part *p, int32_t copies);
+
 /* Adds the write of `next` to the batch, with the epochs advanced. False: nothing differs from the metadata cache. */
 bool partition_propose(struct control *x, const struct meta_topic *t, int32_t index, const struct meta_part *next);
 /* The path of /brokers/<id>/state. */
