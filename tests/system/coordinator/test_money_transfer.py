@@ -45,7 +45,8 @@ class Workers:
 
 
 def read(cluster, topic, isolation="read_committed"):
-    lines = run("kcat", "-C", "-e", "-q", *kcat_options(cluster.bootstrap), "-t", topic,
+    # kcat's default of 5 s for metadata is too short for a handshake and a login on a busy machine.
+    lines = run("kcat", "-C", "-e", "-q", "-m", "40", *kcat_options(cluster.bootstrap), "-t", topic,
                 "-X", "isolation.level=" + isolation)
     return [tuple(line.split()) for line in lines.splitlines()]
 
