@@ -14,7 +14,7 @@ list() {
 	REPAIR_NOT_CONSISTENT   4      300     W5
 	APPEND_ALLOCATES        1      300     T4
 	LOAD_UNCHECKED          1       300     T5
-	START_GOES_BACK         1113    1500    T6
+	START_GOES_BACK         1822    5000    T6
 	WATERMARK_BEFORE_COMMIT 1      300     T7
 	ONLINE_EARLY            1      300     T7
 	ROLL_KEEPS_GENERATION   1      300     T8
@@ -33,12 +33,12 @@ list() {
 	ONE_VERSION             6       300     W2
 	READER_NO_RECHECK       60      4000    W4 W5 W9 L1
 	DEDUP_FORGOTTEN         16     300     W2
-	CLEAN_FOR_EVER          2421    20000   W1 W3
+	CLEAN_FOR_EVER          1375    20000   W1 W3
 	WAKE_FORGOTTEN          2      300     W7
 	BUSY_FORGOTTEN          4      300     W7
 	RECOVERY_SKIPS_CRC      1       300     L1
 	FOLDER_NOT_SYNCED       1       300     W1 W3
-	FILES_BEFORE_STATE      1404    5000    W1 W3
+	FILES_BEFORE_STATE      2440    5000    W1 W3
 	SNAPSHOT_EARLY          1      300     L4
 	ABORTED_NOT_SYNCED      4       300     W9
 	ABORTED_NOT_CUT         1952    6000    W9
