@@ -46,14 +46,17 @@ dist_noinst_SCRIPTS += tests/csim/mutants.sh
 if HAVE_CRITERION
 check_PROGRAMS += tests/csim/scripted/plays
 tests_csim_scripted_plays_SOURCES = %D%/scripted/plays.c %D%/scripted/sweep.c tests/torture/mutant_env.c \
-	tests/unit/tier/test_owner_plan.c tests/unit/part/test_follower_lag.c tests/unit/group/test_share_group.c
+	tests/unit/tier/test_owner_plan.c tests/unit/part/test_follower_lag.c tests/unit/group/test_share_group.c \
+	tests/unit/broker/test_fetcher.c tests/unit/meta/test_elections.c
 # With their planted bugs, as above.
 tests_csim_scripted_plays_SOURCES += src/controller/loss.c src/broker/coordinator/txn_barrier.c \
-	src/meta/restore_operations.c src/broker/tier/owner/plan.c src/group/share_stored.c src/broker/tier/sweep.c
+	src/meta/restore_operations.c src/broker/tier/owner/plan.c src/group/share_stored.c src/broker/tier/sweep.c \
+	src/broker/fetcher/replica.c src/controller/restore.c
 tests_csim_scripted_plays_CPPFLAGS = $(AM_CPPFLAGS) -DMUTANTS
 tests_csim_scripted_plays_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion -Wno-unused-function
 tests_csim_scripted_plays_LDADD = src/broker/libtier.a $(STORE_LIBS) $(TIER_FORMAT_LIBS) src/group/libgroup.a \
-	src/part/libpartm.a $(CONTROLLER_LIBS) src/ipc/libipc.a src/base/libmutant.a $(BASE_LIBS) $(CRITERION_LIBS)
+	src/broker/libfetcher.a $(WORKER_LIBS) src/part/libpartm.a $(CONTROLLER_LIBS) $(CLIENT_LIBS) $(AUTH_LIBS) \
+	src/ipc/libipc.a src/base/libmutant.a $(BASE_LIBS) $(CRITERION_LIBS)
 TESTS += tests/csim/scripted/run.sh
 endif
 dist_noinst_SCRIPTS += tests/csim/scripted/run.sh

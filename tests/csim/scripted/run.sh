@@ -24,5 +24,7 @@ SWEEP_IGNORES_SEQUENCE   sweep/it_deletes_nothing_that_a_commit_can_still_name
 IGNORES_NEWER_CLAIM      owner_plan/each_situation_has_its_step
 PURGE_NOT_NOTICED        purge/a_follower_below_the_purge_offset_starts_again_once
 ADDED_STARTS_AT_END      share_group/only_partitions_that_were_added_start_at_offset_0
+UNLISTED_REPLICAS_IGNORED    elections/a_restore_awaits_a_replica_that_the_copy_does_not_list
+TRUNCATES_TO_HIGH_WATERMARK  fetcher/keeps_common_records_above_its_high_watermark
 END
 exit $status

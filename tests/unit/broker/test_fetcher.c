@@ -6,6 +6,7 @@
 
 static struct world w;
 static struct fetcher f;
+static int32_t last_committed_epoch = 7;
 
 static uint64_t stopped_clock(struct clock *c)
 {
@@ -27,15 +28,24 @@ static void create_follower(void)
 
 	up(&w);
 	for (int32_t epoch = 5; epoch <= 7; epoch++) {
-		cr_assert_eq(part_become_leader(w.t, w.slot, epoch), OK);
+		struct part_assignment with_silent_follower = { .role = { .kind = PART_LEADER, .leader_epoch = epoch },
+								.min_isr = 2,
+								.followers_n = 1,
+								.followers = { 2 },
+								.in_sync = 1 };
+
+		if (epoch <= last_committed_epoch)
+			cr_assert_eq(part_become_leader(w.t, w.slot, epoch), OK);
+		else
+			cr_assert_eq(part_assign_role(w.t, w.slot, &with_silent_follower, 0), OK);
 		cr_assert_eq(append(&w, &batch, 1, &appended), OK);
 	}
 	cr_assert_eq(part_assign_role(w.t, w.slot, &follow, 0), OK);
 }
 
 /*
- * The follower's log after the leader has said that `epoch` ends at `end`, and that its log starts at `log_start`. All
- * its records are committed, so only an unclean election lets it truncate.
+ * The follower's log after the leader has said that `epoch` ends at `end`, and that its log starts at `log_start`. The
+ * election was unclean, so that it may truncate committed records too.
  */
 static struct part_view diverge(int32_t epoch, int64_t end, int64_t log_start)
 {
@@ -78,6 +88,16 @@ Test(fetcher, truncates_where_the_epoch_ends_on_the_leader)
 Test(fetcher, truncates_where_the_epoch_ends_in_its_own_log)
 {
 	cr_assert_eq(diverge(5, 25, 0).end, 10);
+}
+
+/* A follower learns the high watermark late, so records above its own may have been acknowledged. */
+Test(fetcher, keeps_common_records_above_its_high_watermark)
+{
+	last_committed_epoch = 5;
+	struct part_view v = diverge(6, 20, 0);
+
+	cr_assert_eq(v.high_watermark, 10);
+	cr_assert_eq(v.end, 20);
 }
 
 /* The leader lost epochs 6 and 7 in a power loss, after retention had deleted their records. */

@@ -3,6 +3,7 @@
 #include "controller/controller.h"
 #include "controller/handover.h"
 #include "controller/partition.h"
+#include "controller/restore.h"
 #include "meta/level.h"
 #include "tests/unit/meta_bed.h"
 
@@ -80,6 +81,34 @@ Test(elections, a_former_member_stands_in_for_a_candidate_that_stays_away)
 	lose_all_power();
 	cr_assert_eq(report(2, 10), -1);
 	cr_assert_eq(report(1, 12), 1);
+}
+
+/* A reassignment after the copy was made has left the newest records on broker 4 alone. */
+Test(elections, a_restore_awaits_a_replica_that_the_copy_does_not_list)
+{
+	open_partition(IDS(1, 2, 3), 2, META_LEVEL_RESTORE_POINTS);
+	restore_begin(ask(&bed, 0), 4);
+	commit(&bed);
+	partition_reset(&p);
+	store();
+	restore_open(ask(&bed, 0));
+	commit(&bed);
+
+	struct control *declaration = ask(&bed, 0);
+
+	declaration->node = 4;
+	cr_assert(restore_declare_replica(declaration, meta_topic(bed.m, STR("t")), 0));
+	commit(&bed);
+	for (int32_t id = 1; id <= 6; id++) {
+		declaration = ask(&bed, 0);
+		declaration->node = id;
+		restore_finish_declaring(declaration, p.leader_epoch, NULL, 0);
+		commit(&bed);
+	}
+	p = *stored();
+	for (int32_t id = 1; id <= 3; id++)
+		cr_assert_eq(report(id, 10), -1);
+	cr_assert_eq(report(4, 12), 4);
 }
 
 Test(elections, not_before_the_upgrade_is_finalized)
