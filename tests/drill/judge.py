@@ -21,6 +21,7 @@ class Effect(enum.Enum):
 
 
 COMMITTED_AFTER_S = 90     # Streams commits every 30 s, and the other consumers more often.
+JOIN_TIMEOUT_S = 305       # Java waits max.poll.interval.ms and 5 s for the response to a JoinGroup.
 # The errors that these clients show when a broker stops. docs/clients.md explains each.
 ERRORS_OF_CLIENTS = {
     "franz-go consumer": "broker closed the connection immediately after",
@@ -225,7 +226,10 @@ class Judge:
     def go_on_without_host(self):
         """KafkaJS repeats its requests on the silent connection for minutes, and cannot even be closed meanwhile."""
         kafkajs = [app for app in self.apps.wanted() if app.library == "KafkaJS"]
-        self.restart(self.find_stuck([app for app in self.apps.wanted() if app not in kafkajs]))
+        # A new consumer may have been joining its group on that host.
+        joining = [app for app in self.newcomers if app.is_consumer and app.is_wanted and app.library == "Java"]
+        self.restart(self.find_stuck([app for app in self.apps.wanted() if app not in kafkajs + joining]))
+        self.restart(self.find_stuck(joining, seconds=JOIN_TIMEOUT_S + TIMEOUT_S))
         if stuck := self.find_stuck(kafkajs, seconds=5):
             self.restart_process(stuck)
 

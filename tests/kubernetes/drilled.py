@@ -38,5 +38,5 @@ def judged_by_applications(cluster, effect):
         rows, faults = judge.finish(effect)
         for line in summarize(rows):
             say(line)
-        assert not faults
+        assert not faults, faults
         apps.stop(chosen)
