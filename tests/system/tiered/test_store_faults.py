@@ -18,6 +18,12 @@ UPLOAD_LAG = "moldau_tier_upload_lag_seconds"
 STORAGE_ERROR, MNT_DETACH = 56, 2
 
 
+def has_logged_failed_upload(broker):
+    """An upload whose lease on the store has expired fails earlier, when the claim is verified."""
+    log = broker.log()
+    return "could not be uploaded" in log or "could not be verified: uploads wait" in log
+
+
 @isolated
 def test_a_store_that_is_silent_or_refuses_delays_only_the_uploads():
     """aiven #820, automq #3177, KAFKA-17062"""
@@ -30,7 +36,7 @@ def test_a_store_that_is_silent_or_refuses_delays_only_the_uploads():
             TieredTopic(cluster).produce(60).wait_uploaded().delete_records(60)     # so that the store is claimed
             proxy.always["PUT"] = "silent"      # each is stored, so each leaves an orphan
             topic.produce(200)
-            wait_for("a timeout and a metric", lambda: "could not be uploaded" in broker.log() and
+            wait_for("a timeout and a metric", lambda: has_logged_failed_upload(broker) and
                      broker.metrics()[UPLOAD_LAG] > 0, 60)
             assert topic.offset(LAST_TIERED) == -1 and topic.segments(broker)[0] == 0
 
@@ -77,8 +83,10 @@ def dead_mount(directory):
     libc, device = ctypes.CDLL(None, use_errno=True), os.open("/dev/fuse", os.O_RDWR)
     options = f"fd={device},rootmode=40000,user_id=0,group_id=0"
     assert libc.mount(b"dead", directory.encode(), b"fuse", 0, options.encode()) == 0, ctypes.get_errno()
-    yield
-    assert libc.umount2(directory.encode(), MNT_DETACH) == 0
+    try:
+        yield
+    finally:  # or the cleanup of a failed test would wait for it, and hide the failure
+        assert libc.umount2(directory.encode(), MNT_DETACH) == 0
 
 
 def count_threads(broker):
@@ -102,7 +110,7 @@ def test_a_directory_that_hangs_is_an_outage_like_any_other():
         with dead_mount(cluster.store):
             topic.produce(100)
             wait_for("a read and an upload fail", lambda: fetch_error() == STORAGE_ERROR and
-                     "could not be uploaded" in broker.log(), 60)
+                     has_logged_failed_upload(broker), 60)
             assert "made no progress for 1000 ms" in broker.log() and count_threads(broker) < 210
         topic.wait_offloaded().assert_whole()
 
