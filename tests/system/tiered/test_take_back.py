@@ -101,26 +101,30 @@ def test_running_clients_are_refused_or_fenced(tiered):
     produce(cluster, "orders", [b"read", b"unread"], producer)
     committed(cluster, "orders", 1)
     wait_backed_up(cluster)
-    right, seen = now(), []
+    right, by_assignment = now(), []
     produce(cluster, "orders", [b"bad"] * 5, producer)
     consumer = Consumer({**librdkafka(cluster.bootstrap), "group.id": "app", "auto.commit.interval.ms": 100,
                          "heartbeat.interval.ms": 500})
-    consumer.subscribe(["orders"])
+    consumer.subscribe(["orders"], on_assign=lambda *_: by_assignment.append([]))
 
     def has_read(last):
-        seen.extend(message.value() for message in consumer.consume(100, 0.2) if not message.error())
-        return last in seen
+        message = consumer.poll(0.2)
+        if message is not None and not message.error():
+            by_assignment[-1].append(message.value())
+        return by_assignment and last in by_assignment[-1]
 
     wait_for("the consumer", lambda: has_read(b"bad") and committed(cluster, "orders") == 7, 60)
     status, said = outcome(cluster, *BACK, "--at", right)
     assert status == 1 and "members: app" in said and "--force" in said and restores(cluster) == {}
 
-    seen.clear()
+    before = len(by_assignment)
     cluster.moldau(*BACK, "--at", right, "--force")
     produce(cluster, "orders", [b"new"], producer)
-    wait_for("the consumer's return", lambda: has_read(b"new") and b"unread" in seen, 60)
+    # A Fetch names no group, so the member can read the restored topic until it learns that it was removed.
+    wait_for("the consumer's return", lambda: has_read(b"new") and len(by_assignment) > before, 60)
     consumer.close()
-    assert b"read" not in seen and values(cluster, "orders") == [b"read", b"unread", b"new"]
+    assert by_assignment[-1] == [b"unread", b"new"]
+    assert values(cluster, "orders") == [b"read", b"unread", b"new"]
     assert committed(cluster, "kept") == 7
 
 
