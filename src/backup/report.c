@@ -2,6 +2,7 @@
 #include "backup/steps.h"
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/minmax.h"
 
 #define STORED_TOPICS_MAX 1000
 #define STORED_PARTITIONS_MAX 5000
@@ -42,6 +43,7 @@ static struct restore_report_topic describe_topic(const struct source_topic *t, 
 
 	if (!t->is_selected)
 		return topic;
+	topic.leader_epoch = max(t->leader_epoch, 0);
 	topic.starts_n = topic.ends_n = has_partitions ? topic.partitions : 0;
 	topic.starts = allocate(arena, (size_t)topic.starts_n, sizeof *topic.starts);
 	topic.ends = allocate(arena, (size_t)topic.ends_n, sizeof *topic.ends);

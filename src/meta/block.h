@@ -13,7 +13,7 @@
 #include "meta/streams_config.h"
 
 #define BLOCK_MAGIC 0x4d4f4c44494d4731u	/* "MOLDIMG1" */
-#define BLOCK_VERSION 16
+#define BLOCK_VERSION 17
 
 struct block_text {
 	uint32_t at;
@@ -30,6 +30,9 @@ struct block_topic {
 	uint32_t mirror_state;
 	struct block_text mirror_record, directory;
 	int64_t exchanged_ms, restored_ms;
+	struct block_text restored_ends;	/* an int64_t for each partition, unaligned */
+	int32_t former_epoch_limit;
+	uint32_t pad;
 	struct image_conf conf;
 };
 

@@ -50,6 +50,8 @@ static bool contents_ok(const struct image *im)
 		    t->partitions < 0 || t->first > h->parts_n ||
 		    (uint32_t)t->partitions > h->parts_n - t->first || im->by_id[i] >= h->topics_n)
 			return false;
+		if (!text_ok(h, t->restored_ends))
+			return false;
 	}
 	for (uint32_t i = 0; i < h->parts_n; i++) {
 		const struct block_part *p = &im->parts[i];
@@ -242,7 +244,22 @@ static void read_own_topic(const struct image *im, uint32_t idx, struct image_to
 			    { im->p + t->mirror_record.at, t->mirror_record.len } },
 		.directory = text(im, t->directory), .is_closing = t->is_closing != 0, .exchanged_ms = t->exchanged_ms,
 		.restored_ms = t->restored_ms, .is_taken_back = t->is_taken_back != 0,
+		.restored_ends = { im->p + t->restored_ends.at, t->restored_ends.len },
+		.former_epoch_limit = t->former_epoch_limit,
 	};
+}
+
+int64_t image_restored_end(const struct image_topic *t, int32_t partition, int32_t leader_epoch)
+{
+	int64_t end;
+
+	if (leader_epoch < 0 || leader_epoch >= t->former_epoch_limit)
+		return -1;
+	/* The partition may have been added since the restore. */
+	if (partition < 0 || partition >= t->restored_ends.len / (int32_t)sizeof end)
+		return -1;
+	memcpy(&end, t->restored_ends.p + (size_t)partition * sizeof end, sizeof end);
+	return end;
 }
 
 /* The last run that begins at or before idx, an index of the base or of the whole image; NULL: there is none. */

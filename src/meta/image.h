@@ -131,6 +131,8 @@ struct image_topic {
 	int64_t exchanged_ms;		/* when a restored topic took its former name; 0: not lately */
 	int64_t restored_ms;		/* when the restore that made it ended; 0: not lately */
 	bool is_taken_back;		/* that restore was a take-back */
+	struct bytes restored_ends;	/* for image_restored_end(), like the next */
+	int32_t former_epoch_limit;
 	uint32_t first;			/* handle for image_part() */
 };
 
@@ -213,6 +215,11 @@ uint32_t image_handles(const struct image *im);
 void image_topic_at(const struct image *im, uint32_t idx, struct image_topic *ret);
 bool image_part(const struct image *im, const struct image_topic *t, int32_t partition,
 		struct image_part *ret);
+/*
+ * BACKUP-22: if the leader epoch is one of the topic from which t was restored, the offset up to which the partition
+ * has that topic's records. Otherwise -1.
+ */
+int64_t image_restored_end(const struct image_topic *t, int32_t partition, int32_t leader_epoch);
 /* Calls on_slot for at least the slots of `old` whose topic `next` has changed or lacks. False: all may differ. */
 bool image_changed_slots(const struct image *old, const struct image *next, void (*on_slot)(void *ctx, uint32_t slot),
 			 void *ctx);

@@ -410,7 +410,22 @@ static void sort_ids(const struct block_topic *t, uint32_t *v, uint32_t n)
 	}
 }
 
-static void fill_restore(const struct meta *m, const struct meta_topic *t, struct block_topic *o)
+static void fill_restored_prefix(const struct restore_operation *op, struct buf *b, struct block_topic *o)
+{
+	struct restored_prefix prefix;
+	struct arena arena;
+
+	arena_init(&arena, 4096, SIZE_MAX);
+	if (restore_find_prefix(op, &arena, &prefix)) {
+		struct str ends = { (const char *)prefix.ends, prefix.ends_n * (int32_t)sizeof *prefix.ends };
+
+		o->restored_ends = put(b, ends);
+		o->former_epoch_limit = prefix.epoch_limit;
+	}
+	arena_release(&arena);
+}
+
+static void fill_restore(const struct meta *m, const struct meta_topic *t, struct buf *b, struct block_topic *o)
 {
 	const struct meta_operation *node = meta_operation_by_name(m, str_of(t->name));
 
@@ -420,6 +435,7 @@ static void fill_restore(const struct meta *m, const struct meta_topic *t, struc
 		return;
 	o->restored_ms = restore_is_running(&node->op) ? node->op.began_ms : node->op.ended_ms;
 	o->is_taken_back = node->op.takes_back;
+	fill_restored_prefix(&node->op, b, o);
 }
 
 static void fill_topics(struct meta *m, const struct conf *c, int32_t self, struct buf *b,
@@ -436,7 +452,7 @@ static void fill_topics(struct meta *m, const struct conf *c, int32_t self, stru
 		o.mirror_state = t->mirror.state;
 		o.mirror_record = put(b, (struct str){ (const char *)t->mirror.record.p, t->mirror.record.len });
 		o.directory = t->directory ? put(b, str_of(t->directory)) : o.name;
-		fill_restore(m, t, &o);
+		fill_restore(m, t, b, &o);
 		o.conf = *meta_topic_conf(m, c, self, t);
 		if (str_is(str_of(t->name), "__consumer_offsets"))	/* a committed offset is not old by its age */
 			o.conf.cleanup = CLEANUP_COMPACT;

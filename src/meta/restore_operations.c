@@ -36,6 +36,37 @@ bool restore_decode_operation(struct bytes message, struct restore_operation *re
 	       ret->kept_name.len <= META_NAME_MAX;
 }
 
+/* Otherwise a consumer that kept its position would skip records which it has never read. */
+static bool restores_former_topic(const struct restore_operation *op)
+{
+	/* The records are those of another topic, or may be those of another cluster. */
+	if (!str_eq(op->name, op->topic) || !uuid_is_zero(&op->source_id))
+		return false;
+	if (uuid_is_zero(&op->former_id))
+		return true;
+	/* The topic that had the name may be younger than the point, as one that an application has created again. */
+	return uuid_eq(&op->former_id, &op->source_topic_id);
+}
+
+bool restore_find_prefix(const struct restore_operation *op, struct arena *arena, struct restored_prefix *ret)
+{
+	struct restore_report report;
+
+	if (op->report.len <= 0 || !restores_former_topic(op))
+		return false;
+	if (wire_decode(&wire_restore_report, 0, op->report.p, (size_t)op->report.len, arena, &report) != OK)
+		return false;
+	for (int32_t i = 0; i < report.topics_n; i++) {
+		const struct restore_report_topic *topic = &report.topics[i];
+
+		if (!topic->is_selected || topic->leader_epoch > INT32_MAX - RESTORE_EPOCH_MARGIN)
+			continue;
+		*ret = (struct restored_prefix){ topic->leader_epoch + RESTORE_EPOCH_MARGIN, topic->ends, topic->ends_n };
+		return topic->ends_n > 0;
+	}
+	return false;
+}
+
 struct str meta_operation_path(struct str name, char room[META_PATH_MAX])
 {
 	struct text t = text_open(room, META_PATH_MAX);

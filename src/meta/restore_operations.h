@@ -11,6 +11,7 @@
 #include "meta/backups.h"
 
 #define META_OPERATIONS_PATH "/cluster/restores"
+#define RESTORE_EPOCH_MARGIN 1000	/* a restored topic begins at least so far above the leader epochs of its backup */
 #define RESTORE_FUTURE_HINT "A time without a zone is UTC. Add your zone, as in 10:30+01:00, or give such as 15m."
 #define RESTORE_FORCE_HINT "--force goes on regardless: it fences the members and aborts the transactions."
 #define RESTORE_MANAGED_REFUSAL \
@@ -37,6 +38,13 @@ struct meta_operation {
 	struct restore_operation op;	/* points into the message */
 };
 
+/* What a restored topic has in common with the former topic of its name. */
+struct restored_prefix {
+	int32_t epoch_limit;		/* a leader epoch below this one is the former topic's */
+	const int64_t *ends;		/* by partition: below these offsets, both topics have the same records */
+	int32_t ends_n;
+};
+
 static inline bool restore_is_running(const struct restore_operation *op)
 {
 	return op->stage < STAGE_DONE;
@@ -46,6 +54,8 @@ static inline bool restore_is_running(const struct restore_operation *op)
 const char *restore_state_name(const struct restore_operation *op);
 /* *ret points into the message. */
 bool restore_decode_operation(struct bytes message, struct restore_operation *ret);
+/* BACKUP-22. False: the operation's topic is not known to continue a former one. ret->ends is in the arena. */
+bool restore_find_prefix(const struct restore_operation *op, struct arena *arena, struct restored_prefix *ret);
 /* name empty: that of the whole cluster. The result is in `room`. */
 struct str meta_operation_path(struct str name, char room[META_PATH_MAX]);
 

@@ -18,7 +18,6 @@
 #define TAKE_OVER_MS 120000
 #define CLOCK_SKEW_MS 3600000
 #define NODE_BYTES 1024
-#define EPOCH_MARGIN 1000
 #define PAUSE_SETTING "retention.paused.until.ms"
 #define PAUSE_MS_MIN 600000
 #define PAUSE_MS_MAX 86400000
@@ -458,7 +457,7 @@ static bool resume_topic(struct control *x, struct str name, const struct backup
 
 	if (!t || !topic_is_restoring(t->mirror))
 		return t && state->is_restoring && (uuid_eq(&t->id, &wanted->topic_id) ||
-		       (t->parts_n > 0 && t->parts[0].leader_epoch >= EPOCH_MARGIN));
+		       (t->parts_n > 0 && t->parts[0].leader_epoch >= RESTORE_EPOCH_MARGIN));
 	if (!decode(x, &wire_backup_download, t->mirror.record, &download) ||
 	    !uuid_eq(&download.topic_id, &wanted->topic_id) || (download.until_ms < 0) != (wanted->until_ms < 0))
 		return false;
@@ -585,7 +584,7 @@ static void restore_topic(struct control *x, const struct restore_backup_request
 
 	x->new_mirrors = &lock;
 	x->new_topic_id = adopts || undeletes ? &topic.id : NULL;
-	x->new_leader_epoch = meta_lift_epoch(max(q->leader_epoch, 0), x->now_ms) + EPOCH_MARGIN;
+	x->new_leader_epoch = meta_lift_epoch(max(q->leader_epoch, 0), x->now_ms) + RESTORE_EPOCH_MARGIN;
 	if (node && node->op.takes_back)
 		control_create_beside(x, node->op.name, plan, &created);
 	else
