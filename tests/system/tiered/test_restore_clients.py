@@ -5,17 +5,17 @@ import sys
 
 import pytest
 from authorization_table import batch
-from client_bugs import CRASHING_VERSION, environment_with
+from client_bugs import CRASHING_VERSION, FIXED_VERSION, environment_with
 from cluster import wait_for
 from confluent_kafka import Consumer
 from health import codes, wait_for_problem, wait_until_gone
 from kafka_schema import Connection
 from logins import librdkafka
 from sharewire import Member as ShareMember
-from tiered.test_backup import as_json, committed, produce
+from tiered.test_backup import as_json, committed, produce, wait_backed_up
 from tiered.test_restore_again import hide_records, put_back
 from tiered.test_restore_operations import wait_downloading, with_bad_record
-from tiered.test_restore_points import differences, set_share_start
+from tiered.test_restore_points import differences, now, set_share_start
 from tiered.test_take_back import BACK, UNKNOWN_MEMBER_ID, UNKNOWN_TOPIC_ID, values, wait_done
 
 NOT_LEADER_OR_FOLLOWER = 6
@@ -28,6 +28,19 @@ for line in sys.stdin:
         producer.list_topics("orders", 30), producer.list_topics(timeout=30)
     producer.produce("orders", line.strip(), partition=0)
     print(producer.flush(60), flush=True)
+"""
+# It is in no group, so nothing but the brokers' responses moves its position. It ends at the value "last".
+PRINTING_CONSUMER = """
+import time
+from confluent_kafka import Consumer, TopicPartition
+consumer = Consumer(%r | {"group.id": "unused", "enable.auto.commit": False, "auto.offset.reset": "earliest",
+                          "topic.metadata.refresh.interval.ms": 500})
+consumer.assign([TopicPartition("orders", 0, 0)])
+value, deadline = None, time.monotonic() + 300
+while value != "last" and time.monotonic() < deadline:
+    message = consumer.poll(1)
+    if message is not None and not message.error():
+        print(value := message.value().decode(), flush=True)
 """
 
 
@@ -75,14 +88,38 @@ def fetch_orders(cluster, version):
     return response["responses"][0]["partitions"][0]
 
 
+def leader_epoch(cluster):
+    with Connection(cluster.bootstrap) as connection:
+        return describe(connection, "orders")["partitions"][0]["leader_epoch"]
+
+
+def ask_for_epoch_end(cluster, epoch):
+    topics = [{"topic": "orders", "partitions": [{"leader_epoch": epoch}]}]
+    with Connection(cluster.bootstrap) as connection:
+        response = connection.call("OffsetForLeaderEpoch", 4, replica_id=-1, topics=topics)
+    return response["topics"][0]["partitions"][0]
+
+
+def epoch_end(cluster, epoch):
+    """A consumer whose position has this leader epoch, and is above the result, goes back to the result."""
+    def try_to_ask():
+        response = ask_for_epoch_end(cluster, epoch)
+        return response["error_code"] == 0 and response
+    return wait_for("the end of the epoch", try_to_ask, 60)["end_offset"]
+
+
+def delete_orders(cluster):
+    cluster.moldau("topics", "delete", "orders")
+    wait_for("its last point",
+             lambda: not as_json(cluster, "backup", "status")["deleted_topics"][0]["awaits_point"], 60)
+
+
 def test_groups_read_their_other_topics_while_one_is_downloaded(tiered):
     cluster, _, _ = with_bad_record(tiered)
     cluster.create_topic("payments")
     produce(cluster, "payments", [b"paid"])
     committed(cluster, "orders", 2)
-    cluster.moldau("topics", "delete", "orders")
-    wait_for("its last point",
-             lambda: not as_json(cluster, "backup", "status")["deleted_topics"][0]["awaits_point"], 60)
+    delete_orders(cluster)
     hidden, seen = {}, {"app": [], "newcomer": []}
     hide_records(cluster, hidden)
     cluster.moldau("topics", "restore", "orders", "--no-wait")
@@ -114,9 +151,7 @@ def test_groups_read_their_other_topics_while_one_is_downloaded(tiered):
 def test_a_commit_during_the_download_stands_unless_it_would_skip_records(tiered, own_offset, expected):
     cluster, _, _ = with_bad_record(tiered)
     committed(cluster, "orders", 2)
-    cluster.moldau("topics", "delete", "orders")
-    wait_for("its last point",
-             lambda: not as_json(cluster, "backup", "status")["deleted_topics"][0]["awaits_point"], 60)
+    delete_orders(cluster)
     hidden = {}
     hide_records(cluster, hidden)
     cluster.moldau("topics", "restore", "orders", "--no-wait")
@@ -209,6 +244,62 @@ def test_a_new_connection_commits_no_position_with_a_leader_epoch_of_the_kept_to
     assert committed(cluster, "orders") == 1
     assert commit("apache-kafka-java", 2, epoch_of_first_record()) == 0
     assert commit("apache-kafka-java", 0, -1) == 0 and commit("sarama", 1, 0) == 0
+
+
+@pytest.mark.parametrize("is_deleted", [False, True], ids=["taken back", "deleted"])
+def test_a_running_consumer_gets_no_restored_record_again(tiered, is_deleted):
+    environment = environment_with(FIXED_VERSION)
+    cluster, right, _ = with_bad_record(tiered)
+    with subprocess.Popen([sys.executable, "-c", PRINTING_CONSUMER % librdkafka(cluster.bootstrap)], env=environment,
+                          stdout=subprocess.PIPE, text=True) as consumer:
+        assert [consumer.stdout.readline() for _ in range(3)] == ["payload\n", "payload\n", "bad payload\n"]
+        if is_deleted:
+            delete_orders(cluster)
+            cluster.moldau("topics", "restore", "orders")
+        else:
+            cluster.moldau(*BACK, "--at", right)
+        produce(cluster, "orders", [b"new", b"last"])
+        assert consumer.stdout.read().split() == ["new", "last"]
+
+
+def test_a_former_leader_epoch_ends_where_the_two_topics_differ(tiered):
+    cluster, right, _ = with_bad_record(tiered)
+    first_epoch = leader_epoch(cluster)
+    cluster.moldau(*BACK, "--at", right)
+    produce(cluster, "orders", [b"new"] * 3)
+    second_epoch = leader_epoch(cluster)
+    assert (epoch_end(cluster, first_epoch), epoch_end(cluster, second_epoch)) == (2, 5)
+
+    wait_backed_up(cluster)
+    later = now()
+    produce(cluster, "orders", [b"bad payload"])
+    cluster.moldau("topics", "restore", "orders", "--yes", "--keep-as", "kept-2", "--at", later)
+    third_epoch = leader_epoch(cluster)
+    produce(cluster, "orders", [b"newer"])
+    assert (epoch_end(cluster, second_epoch), epoch_end(cluster, third_epoch)) == (5, 6)
+
+
+def test_a_position_in_a_topic_that_was_created_again_skips_no_restored_record(tiered):
+    cluster, right, _ = with_bad_record(tiered)
+    delete_orders(cluster)
+    cluster.create_topic("orders")
+    produce(cluster, "orders", [b"unrelated"])
+    unrelated_epoch = leader_epoch(cluster)
+    cluster.moldau(*BACK, "--at", right)
+    assert values(cluster, "orders") == [b"payload"] * 2 and epoch_end(cluster, unrelated_epoch) == 0
+
+
+def test_no_position_is_validated_against_an_unfinished_download(tiered):
+    cluster, _, _ = with_bad_record(tiered)
+    former_epoch, hidden = leader_epoch(cluster), {}
+    delete_orders(cluster)
+    hide_records(cluster, hidden)
+    cluster.moldau("topics", "restore", "orders", "--no-wait")
+    wait_downloading(cluster, "orders")
+    wait_for("a leader", lambda: fetch_orders(cluster, 11)["error_code"] == 0, 60)
+    assert ask_for_epoch_end(cluster, former_epoch)["error_code"] == NOT_LEADER_OR_FOLLOWER
+    put_back(hidden)
+    assert epoch_end(cluster, former_epoch) == 3
 
 
 def test_a_librdkafka_that_would_crash_on_the_new_id_first_gets_none(tiered):

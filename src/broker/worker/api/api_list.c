@@ -9,6 +9,7 @@
 #include <stddef.h>
 #include <stdlib.h>
 
+#include "base/minmax.h"
 #include "broker/tier_client/tier_read.h"
 #include "broker/worker/api/api.h"
 #include "broker/worker/api/replication.h"
@@ -702,6 +703,9 @@ static void epoch_end(struct req *q, bool for_consumer, struct str topic,
 	a->leader_epoch = -1;
 	a->end_offset = -1;
 	api_find(w, topic, NULL, p->partition, p->current_leader_epoch, &place);
+	/* A consumer would take the part that is not downloaded yet for lost, and go back. */
+	if (place.error == KAFKA_NONE && for_consumer && topic_is_restoring(place.topic.mirror))
+		place.error = KAFKA_NOT_LEADER_OR_FOLLOWER;
 	a->error_code = place.error;
 	if (place.error != KAFKA_NONE)
 		return;
@@ -713,6 +717,9 @@ static void epoch_end(struct req *q, bool for_consumer, struct str topic,
 	}
 	a->leader_epoch = epoch != p->leader_epoch && end.epoch >= 0 ? p->leader_epoch : end.epoch;
 	a->end_offset = end.end_offset;
+	/* BACKUP-22: restored records have new epochs, so the consumer would go back to the first one of them. */
+	if (for_consumer && end.epoch >= 0)
+		a->end_offset = max(end.end_offset, image_restored_end(&place.topic, p->partition, p->leader_epoch));
 }
 
 void api_offset_for_leader_epoch(struct req *q)
