@@ -118,12 +118,13 @@ def test_running_clients_are_refused_or_fenced(tiered):
     assert status == 1 and "members: app" in said and "--force" in said and restores(cluster) == {}
 
     before = len(by_assignment)
+    by_assignment[-1].clear()
     cluster.moldau(*BACK, "--at", right, "--force")
     produce(cluster, "orders", [b"new"], producer)
-    # A Fetch names no group, so the member can read the restored topic until it learns that it was removed.
+    # A Fetch names no group, so the member can read the new record before it learns that it was removed.
     wait_for("the consumer's return", lambda: has_read(b"new") and len(by_assignment) > before, 60)
     consumer.close()
-    assert by_assignment[-1] == [b"unread", b"new"]
+    assert by_assignment[before - 1] in ([], [b"new"]) and by_assignment[-1] == [b"unread", b"new"]
     assert values(cluster, "orders") == [b"read", b"unread", b"new"]
     assert committed(cluster, "kept") == 7
 
