@@ -61,7 +61,9 @@ bool restore_find_prefix(const struct restore_operation *op, struct arena *arena
 
 		if (!topic->is_selected || topic->leader_epoch > INT32_MAX - RESTORE_EPOCH_MARGIN)
 			continue;
-		*ret = (struct restored_prefix){ topic->leader_epoch + RESTORE_EPOCH_MARGIN, topic->ends, topic->ends_n };
+		ret->epoch_limit = topic->leader_epoch + RESTORE_EPOCH_MARGIN;
+		ret->ends = topic->ends;
+		ret->ends_n = topic->ends_n;
 		return topic->ends_n > 0;
 	}
 	return false;
