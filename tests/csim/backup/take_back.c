@@ -24,6 +24,7 @@ static struct {
 	uint32_t early_records;		/* that the point has */
 	uint32_t before_request;	/* records */
 	int64_t point_ms, point_sequence;
+	int32_t first_epoch;		/* the topic's leader epoch when it was created */
 	bool holds_point;		/* its expiry had not been announced before the request */
 	bool was_on_disk[BROKERS_MAX][USED_RECORDS_MAX];
 	bool has_damaged_point;
@@ -218,6 +219,37 @@ static void check_positions(bool is_exchanged)
 		violation("TAKE-BACK-GROUP", "the restored topic has position %lld", (long long)position);
 }
 
+/* False: no leader has responded. */
+static bool try_find_epoch_end(int32_t epoch, int64_t *ret)
+{
+	const struct meta_topic *t = meta_topic(world.meta, STR(USED_TOPIC));
+	struct offset_for_leader_epoch_request_offset_for_leader_partition partition = { .current_leader_epoch = -1,
+											 .leader_epoch = epoch };
+	struct offset_for_leader_epoch_request_offset_for_leader_topic topic = { STR(USED_TOPIC), &partition, 1 };
+	const struct offset_for_leader_epoch_request request = { .replica_id = -1, .topics = &topic, .topics_n = 1 };
+	struct offset_for_leader_epoch_response response;
+
+	if (t->parts[0].leader < 0)
+		return false;
+	if (!backups_try_call(t->parts[0].leader, KAFKA_OFFSET_FOR_LEADER_EPOCH, &request, &response))
+		return false;
+	*ret = response.topics[0].partitions[0].end_offset;
+	return response.topics[0].partitions[0].error_code == KAFKA_NONE;
+}
+
+/* TAKE-BACK-EPOCH (BACKUP-22) */
+static void check_former_epoch(void)
+{
+	int64_t end;
+
+	backups_await("no leader validates a position in", STR(USED_TOPIC));
+	while (!try_find_epoch_end(scene.first_epoch, &end))
+		backups_run_for(50 * MS);
+	if (end != scene.early_records)
+		violation("TAKE-BACK-EPOCH", "a consumer of the kept topic would go on at offset %lld, and not at %u",
+			  (long long)end, scene.early_records);
+}
+
 /* ---- the operator ---- */
 
 static void create_topic(void)
@@ -242,6 +274,7 @@ static void create_topic(void)
 		backups_call(NULL, KAFKA_CREATE_TOPICS, &request, &response);
 	scene.first_id = t->id;
 	scene.replicas = t->parts[0].replicas;
+	scene.first_epoch = t->parts[0].leader_epoch;
 }
 
 /* Returns the time of a complete point that has all that was acknowledged. */
@@ -494,4 +527,6 @@ void backups_take_back_in_use(void)
 	check_copies();
 	if (is_exchanged && one_in(4))
 		erasure_run();
+	if (is_exchanged)
+		check_former_epoch();
 }
