@@ -31,7 +31,7 @@ struct block_topic {
 	struct block_text mirror_record, directory;
 	int64_t exchanged_ms, restored_ms;
 	struct block_text restored_ends;	/* an int64_t for each partition, unaligned */
-	int32_t former_epoch_limit;
+	int32_t former_epoch;
 	uint32_t pad;
 	struct image_conf conf;
 };

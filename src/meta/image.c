@@ -7,6 +7,7 @@
 #include "meta/block.h"
 #include "meta/dead_letters.h"
 #include "meta/group_config.h"
+#include "meta/restore_operations.h"
 #include "wire/mp.h"
 
 struct image {
@@ -245,17 +246,25 @@ static void read_own_topic(const struct image *im, uint32_t idx, struct image_to
 		.directory = text(im, t->directory), .is_closing = t->is_closing != 0, .exchanged_ms = t->exchanged_ms,
 		.restored_ms = t->restored_ms, .is_taken_back = t->is_taken_back != 0,
 		.restored_ends = { im->p + t->restored_ends.at, t->restored_ends.len },
-		.former_epoch_limit = t->former_epoch_limit,
+		.former_epoch = t->former_epoch,
 	};
 }
 
 int64_t image_restored_end(const struct image_topic *t, int32_t partition, int32_t leader_epoch)
 {
+	int64_t distance = (int64_t)leader_epoch - t->former_epoch;
 	int64_t end;
 
-	if (leader_epoch < 0 || leader_epoch >= t->former_epoch_limit)
+	/* The epoch is the restored topic's own, in which a truncation must not be hidden. */
+	if (distance >= RESTORE_EPOCH_GAP)
 		return -1;
-	/* The partition may have been added since the restore. */
+	/* The epoch is from before an earlier restore, whose consumer would skip what was written after that one. */
+	if (distance <= -RESTORE_EPOCH_GAP)
+		return -1;
+	/* A consumer that keeps each key's last value loses the undone values only by reading the topic again. */
+	if (t->is_taken_back && (t->conf.cleanup & CLEANUP_COMPACT))
+		return -1;
+	/* The topic has no recorded restore, or has got the partition since. */
 	if (partition < 0 || partition >= t->restored_ends.len / (int32_t)sizeof end)
 		return -1;
 	memcpy(&end, t->restored_ends.p + (size_t)partition * sizeof end, sizeof end);

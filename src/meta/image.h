@@ -132,7 +132,7 @@ struct image_topic {
 	int64_t restored_ms;		/* when the restore that made it ended; 0: not lately */
 	bool is_taken_back;		/* that restore was a take-back */
 	struct bytes restored_ends;	/* for image_restored_end(), like the next */
-	int32_t former_epoch_limit;
+	int32_t former_epoch;
 	uint32_t first;			/* handle for image_part() */
 };
 
@@ -216,8 +216,8 @@ void image_topic_at(const struct image *im, uint32_t idx, struct image_topic *re
 bool image_part(const struct image *im, const struct image_topic *t, int32_t partition,
 		struct image_part *ret);
 /*
- * BACKUP-22: if the leader epoch is one of the topic from which t was restored, the offset up to which the partition
- * has that topic's records. Otherwise -1.
+ * BACKUP-22: the end of the partition's restored records, for a consumer whose position has this leader epoch. The
+ * result is -1 unless that consumer is known to have read the topic from which t was restored.
  */
 int64_t image_restored_end(const struct image_topic *t, int32_t partition, int32_t leader_epoch);
 /* Calls on_slot for at least the slots of `old` whose topic `next` has changed or lacks. False: all may differ. */

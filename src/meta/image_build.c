@@ -420,7 +420,7 @@ static void fill_restored_prefix(const struct restore_operation *op, struct buf 
 		struct str ends = { (const char *)prefix.ends, prefix.ends_n * (int32_t)sizeof *prefix.ends };
 
 		o->restored_ends = put(b, ends);
-		o->former_epoch_limit = prefix.epoch_limit;
+		o->former_epoch = prefix.leader_epoch;
 	}
 	arena_release(&arena);
 }

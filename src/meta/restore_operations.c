@@ -42,10 +42,11 @@ static bool restores_former_topic(const struct restore_operation *op)
 	/* The records are those of another topic, or may be those of another cluster. */
 	if (!str_eq(op->name, op->topic) || !uuid_is_zero(&op->source_id))
 		return false;
-	if (uuid_is_zero(&op->former_id))
-		return true;
 	/* The topic that had the name may be younger than the point, as one that an application has created again. */
-	return uuid_eq(&op->former_id, &op->source_topic_id);
+	if (!uuid_is_zero(&op->former_id))
+		return uuid_eq(&op->former_id, &op->source_topic_id);
+	/* Such a topic may have been deleted too. Only a request without a time means the one that was deleted last. */
+	return op->at_ms <= 0 && op->until_ms <= 0;
 }
 
 bool restore_find_prefix(const struct restore_operation *op, struct arena *arena, struct restored_prefix *ret)
@@ -59,9 +60,9 @@ bool restore_find_prefix(const struct restore_operation *op, struct arena *arena
 	for (int32_t i = 0; i < report.topics_n; i++) {
 		const struct restore_report_topic *topic = &report.topics[i];
 
-		if (!topic->is_selected || topic->leader_epoch > INT32_MAX - RESTORE_EPOCH_MARGIN)
+		if (!topic->is_selected)
 			continue;
-		ret->epoch_limit = topic->leader_epoch + RESTORE_EPOCH_MARGIN;
+		ret->leader_epoch = topic->leader_epoch;
 		ret->ends = topic->ends;
 		ret->ends_n = topic->ends_n;
 		return topic->ends_n > 0;

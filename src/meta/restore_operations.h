@@ -12,6 +12,7 @@
 
 #define META_OPERATIONS_PATH "/cluster/restores"
 #define RESTORE_EPOCH_MARGIN 1000	/* a restored topic's leader epochs are at least so far above its backup's */
+#define RESTORE_EPOCH_GAP (RESTORE_EPOCH_MARGIN / 2)	/* epochs that are nearer to each other are of one topic */
 #define RESTORE_FUTURE_HINT "A time without a zone is UTC. Add your zone, as in 10:30+01:00, or give such as 15m."
 #define RESTORE_FORCE_HINT "--force goes on regardless: it fences the members and aborts the transactions."
 #define RESTORE_MANAGED_REFUSAL \
@@ -38,10 +39,10 @@ struct meta_operation {
 	struct restore_operation op;	/* points into the message */
 };
 
-/* What a restored topic has in common with the former topic of its name. */
+/* The history that a restored topic shares with the former topic of its name. */
 struct restored_prefix {
-	int32_t epoch_limit;		/* a leader epoch below this one is the former topic's */
-	const int64_t *ends;		/* by partition: below these offsets, both topics have the same records */
+	int32_t leader_epoch;		/* the former topic's highest at the restore point */
+	const int64_t *ends;		/* by partition: the offsets at which the two histories part */
 	int32_t ends_n;
 };
 

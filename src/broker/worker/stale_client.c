@@ -8,6 +8,7 @@
 #include "broker/problems.h"
 #include "broker/worker/traffic/ledger.h"
 #include "broker/worker/worker.h"
+#include "meta/restore_operations.h"
 #include "wire/client_software.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
@@ -16,7 +17,6 @@
 #define CACHED_ID_MS 1200000		/* librdkafka's cache forgets a topic after 15 minutes */
 #define RECOVERY_US 5000000		/* in which a client gets new metadata */
 #define WARNING_MS 60000
-#define EPOCH_GAP 500			/* half of what a restore adds to the leader epochs */
 
 bool stale_client_predates_exchange(const struct req *q, const struct image_topic *topic)
 {
@@ -73,11 +73,15 @@ static bool is_epoch_of_kept_topic(const struct image *im, const struct image_to
 	struct image_part restored_part, kept_part;
 	struct image_topic kept;
 
-	if (!image_part(im, restored, partition, &restored_part) || epoch >= restored_part.leader_epoch - EPOCH_GAP)
+	if (!image_part(im, restored, partition, &restored_part))
+		return false;
+	int32_t limit = restored_part.leader_epoch - RESTORE_EPOCH_GAP;
+
+	if (epoch >= limit)
 		return false;
 	if (!find_kept_topic(im, restored, &kept) || !image_part(im, &kept, partition, &kept_part))
 		return false;
-	return epoch <= kept_part.leader_epoch && kept_part.leader_epoch < restored_part.leader_epoch - EPOCH_GAP;
+	return epoch <= kept_part.leader_epoch && kept_part.leader_epoch < limit;
 }
 
 /* Other clients may send 0 for an epoch that they do not know. */

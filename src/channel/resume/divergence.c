@@ -88,8 +88,9 @@ static void part_from_earlier_log(const struct facts *facts, size_t partition, s
 }
 
 /*
- * A restore gives all records a new epoch, as if the log had parted at its start, or at the end of its tiered part. It
- * also takes the group back to an offset between there and the channel's, which an election does not.
+ * A restore gives all records a new epoch. Where BACKUP-22 does not apply, the log then seems to have parted at its
+ * start, or at the end of its tiered part. A restore also takes the group back to an offset between there and the
+ * channel's, which an election does not.
  */
 static bool may_trust_epoch_end(const struct facts *facts, size_t partition, const struct plan_range *range,
 				int64_t end)

@@ -12,7 +12,7 @@ from health import codes, wait_for_problem, wait_until_gone
 from kafka_schema import Connection
 from logins import librdkafka
 from sharewire import Member as ShareMember
-from tiered.test_backup import as_json, committed, produce, wait_backed_up
+from tiered.test_backup import FAST, as_json, committed, produce, wait_backed_up
 from tiered.test_restore_again import hide_records, put_back
 from tiered.test_restore_operations import wait_downloading, with_bad_record
 from tiered.test_restore_points import differences, now, set_share_start
@@ -277,15 +277,33 @@ def test_a_former_leader_epoch_ends_where_the_two_topics_differ(tiered):
     third_epoch = leader_epoch(cluster)
     produce(cluster, "orders", [b"newer"])
     assert (epoch_end(cluster, second_epoch), epoch_end(cluster, third_epoch)) == (5, 6)
+    # A consumer that has missed both take-backs has not read the records that were written between them.
+    assert epoch_end(cluster, first_epoch) == 0
 
 
-def test_a_position_in_a_topic_that_was_created_again_skips_no_restored_record(tiered):
+def test_a_consumer_of_a_compacted_topic_is_sent_to_the_start_by_a_take_back(tiered):
+    cluster = tiered(settings=FAST)
+    cluster.moldau("topics", "create", "orders", "--partitions", "1", "--config", "cleanup.policy=compact")
+    cluster.moldau("produce", "orders", "--key-separator", "=", stdin="key=good\n")
+    wait_backed_up(cluster)
+    right, former_epoch = now(), leader_epoch(cluster)
+    cluster.moldau("produce", "orders", "--key-separator", "=", stdin="key=bad\n")
+    cluster.moldau(*BACK, "--at", right)
+    assert values(cluster, "orders") == [b"good"] and epoch_end(cluster, former_epoch) == 0
+
+
+@pytest.mark.parametrize("is_deleted", [False, True], ids=["taken back", "deleted"])
+def test_a_position_in_a_topic_that_was_created_again_skips_no_restored_record(tiered, is_deleted):
     cluster, right, _ = with_bad_record(tiered)
     delete_orders(cluster)
     cluster.create_topic("orders")
     produce(cluster, "orders", [b"unrelated"])
     unrelated_epoch = leader_epoch(cluster)
-    cluster.moldau(*BACK, "--at", right)
+    if is_deleted:
+        cluster.moldau("topics", "delete", "orders")
+        cluster.moldau("topics", "restore", "orders", "--at", right)
+    else:
+        cluster.moldau(*BACK, "--at", right)
     assert values(cluster, "orders") == [b"payload"] * 2 and epoch_end(cluster, unrelated_epoch) == 0
 
 
