@@ -1,9 +1,11 @@
 /* topic.c - a topic with transactions, leader changes, retention, compaction and restores. See world.h. */
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/be.h"
 #include "base/minmax.h"
 #include "base/vector.h"
+#include "meta/restore_operations.h"
 #include "wire/codec.h"
 #include "world.h"
 
@@ -210,6 +212,12 @@ static void release_log(struct log *log)
 	*log = (struct log){ 0 };
 }
 
+/* Brokers of release 0.7.0 do not, and later ones only after some restores. */
+static bool keeps_former_positions(void)
+{
+	return world.history == HISTORY_RESTORED && world.histories_n == 1 && world.seed % 2 == 0;
+}
+
 /* As a restore does, it aborts the transactions that were open at the point. */
 static void cut_log(struct log *log, int64_t point_ms, bool is_restore)
 {
@@ -222,6 +230,10 @@ static void cut_log(struct log *log, int64_t point_ms, bool is_restore)
 	int32_t epoch = max(get_epoch(log), is_restore ? RESTORED_EPOCH : 0) + 1000;
 	int64_t cut = log->end;
 
+	if (is_restore) {
+		log->former_epoch = get_epoch(log);
+		log->former_end = keeps_former_positions() ? cut : 0;
+	}
 	/* A restore writes all records anew, in its own epoch. */
 	while (log->epochs_n > 0 && (is_restore || log->epochs[log->epochs_n - 1].start >= cut))
 		log->epochs_n--;
@@ -377,6 +389,8 @@ static int find_epoch_end(struct source *source, int32_t partition, int32_t epoc
 	*ret = SOURCE_NO_OFFSET;
 	for (size_t i = log ? log->epochs_n : 0; i-- > 0 && log->epochs[i].epoch > epoch;)
 		*ret = max(log->epochs[i].start, log->start);
+	if (*ret != SOURCE_NO_OFFSET && abs(epoch - log->former_epoch) < RESTORE_EPOCH_GAP)
+		*ret = max(*ret, log->former_end);
 	return request_end(p, fate, log ? OK : E_IO);
 }
 

@@ -96,6 +96,8 @@ struct log {
 	size_t epochs_n;
 	int64_t start, end;
 	int64_t offline_until_ms;
+	int32_t former_epoch;		/* by BACKUP-22, the epochs near this one */
+	int64_t former_end;		/* end at this offset or later */
 };
 
 struct object {
