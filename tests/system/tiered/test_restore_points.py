@@ -277,7 +277,8 @@ def test_every_exact_point_has_the_same_commits_in_all_partitions(tiered):
     assert [counts for counts in commits if len(counts) > 1] == [] and commits[0] != commits[-1]
 
 
-def test_a_cluster_that_is_put_back_unnoticed_keeps_nothing_of_the_abandoned_history(tiered, tmp_path):
+@pytest.mark.parametrize("is_in_round", [False, True], ids=["copied at any time", "copied as a round begins"])
+def test_a_cluster_that_is_put_back_unnoticed_keeps_nothing_of_the_abandoned_history(tiered, tmp_path, is_in_round):
     """Both histories have the same offsets, epoch and last batch, and the store has the claim that the copy knows."""
     cluster = tiered(settings=FAST | {"remote.log.sweep.interval.ms": 3600_000})
     for topic in "t", "trimmed":
@@ -300,6 +301,12 @@ def test_a_cluster_that_is_put_back_unnoticed_keeps_nothing_of_the_abandoned_his
         for record in value, b"last":
             produce(cluster, "t", [record], producer, timestamp=timestamp)
 
+    if is_in_round:
+        # The round cannot end without the store. Without its report, the broker has yet to take part in it.
+        with cluster.store_away():
+            wait_for("a round that fails", lambda: "no restore point could be made" in broker.log(), 60)
+            broker.kill()
+        node.q("delete", "/cluster/backup/brokers/1")
     stop()
     for i, directory in enumerate(directories):
         shutil.copytree(directory, tmp_path / str(i))

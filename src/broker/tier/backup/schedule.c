@@ -271,6 +271,12 @@ static bool index_has_cut(const struct tier *t, const struct backup_partition *p
 	    p->tier_manifest != p->cut.node.manifest_random || (view->log_start > p->start && p->start < p->end) ||
 	    (!p->was_excluded && view->high_watermark != p->end))
 		return false;
+	/*
+	 * BACKUP-8: a cluster that was put back may end its copy's round before the new term begins. That round's index
+	 * keeps the start of the abandoned history, and later points would lack the records below it.
+	 */
+	if (view->log_start < p->start && p->index.name.version < (uint64_t)meta_backup_round(t->catalog)->term_number)
+		return false;
 
 	/*
 	 * Without points a leader puts two indexes, so that a former leader's late put is not the last one (BACKUP-3).
