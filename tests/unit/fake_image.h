@@ -135,6 +135,13 @@ bool image_part(const struct image *im, const struct image_topic *t, int32_t par
 	return true;
 }
 
+/* None of these topics has been restored. */
+int64_t image_restored_end(const struct image_topic *t, int32_t partition, int32_t leader_epoch)
+{
+	(void)t, (void)partition, (void)leader_epoch;
+	return -1;
+}
+
 void image_broker_at(const struct image *im, uint32_t idx, struct image_broker *ret)
 {
 	(void)im, (void)idx;
