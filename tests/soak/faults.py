@@ -3,6 +3,7 @@ import collections
 import contextlib
 import errno
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -24,6 +25,18 @@ SPARING = ("kill_broker", "kill_role", "kill_broker_and_quorum_node", "freeze_br
 
 def mount(*arguments):
     subprocess.run(["mount", *arguments], check=True)
+
+
+def find_second_drain(operations):
+    """If a partition is created on the drained brokers as they stop, they are started again. Returns those healings."""
+    stops = [f"broker-{n} exited with status 0" for n in (4, 5, 6)]
+    healings = [operation for operation in operations if operation["operationType"] == "HEAL_BROKER"
+                and operation["moldau"]["cause"]["message"] in stops]
+    details = (step.get("detail", "") for operation in healings for step in operation["moldau"]["steps"])
+    if not any(re.fullmatch(r"\d+ of [1-9]\d* replicas in sync", detail) for detail in details):
+        return set()
+    print("    the drained brokers had got a new partition")
+    return {operation["operationArn"] for operation in healings}
 
 
 class Faults:
@@ -212,4 +225,7 @@ class Faults:
     def scale(self):
         self.update("update_broker_count", TargetNumberOfBrokerNodes=6)
         self.cluster.wait_healthy()
+        earlier = {operation["operationArn"] for operation in self.cluster.operations()}
         self.update("update_broker_count", TargetNumberOfBrokerNodes=3)
+        self.known_operations |= find_second_drain([operation for operation in self.cluster.operations()
+                                                    if operation["operationArn"] not in earlier])
