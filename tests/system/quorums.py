@@ -149,7 +149,8 @@ class Node:
             return re.search(r"disk.id=(\w+)", f.read()).group(1)
 
     def q(self, *args):
-        r = subprocess.run([QTOOL, self.address, *map(str, args)], capture_output=True, text=True, timeout=60, env=self.env)
+        r = subprocess.run([QTOOL, self.address, *map(str, args)], capture_output=True, text=True, timeout=60, env=self.env,
+                           errors="replace")
         return r.stdout.strip()
 
     def metric(self, name):

@@ -277,13 +277,32 @@ void agent_announce_links(struct agent *a)
 	buf_release(&value);
 }
 
+static bool has_eligible_peer(const struct agent *a)
+{
+	for (const struct meta_broker *b = a->m->brokers; b < array_end(a->m->brokers, a->m->brokers_n); b++)
+		if (b->id != a->env->node_id && meta_broker_eligible(b))
+			return true;
+	return false;
+}
+
+static bool must_announce_stopping(const struct agent *a)
+{
+	if (atomic_load(bell_word(a->env->bells, BELL_STOPPING)) == 0 || a->stopping_announced || !has_session(a))
+		return false;
+	if (a->movable > 0)
+		return true;
+	/* A drained broker must get no new partition while it stops. The last broker must, or the creation fails. */
+	return has_eligible_peer(a);
+}
+
 void agent_hand_over(struct agent *a)
 {
 	struct bells *bells = a->env->bells;
 	bool connected = has_session(a) || agent_now_us(a) / 1000 < atomic_load(bell_word(bells, BELL_LEASE_MS));
-	bool useful = a->movable > 0 && connected && conf_bool(a->env->conf, "controlled.shutdown.enable");
+	bool is_enabled = conf_bool(a->env->conf, "controlled.shutdown.enable");
+	bool useful = a->movable > 0 && connected && is_enabled;
 
-	if (useful && atomic_load(bell_word(bells, BELL_STOPPING)) != 0 && has_session(a) && !a->stopping_announced)
+	if (is_enabled && must_announce_stopping(a))
 		announce_stopping(a);
 	if (useful || !a->dirty)	/* workers have the image that names the new leaders before they are stopped */
 		atomic_store(bell_word(bells, BELL_HANDOVER), useful);

@@ -11,6 +11,7 @@ import time
 
 import health
 from cluster import children, free_port, wait_for
+from kafka_schema import Connection
 from storage.test_replica_recovery import move
 from storage.test_replication import metadata, numbered, send, wait_to_read
 
@@ -120,6 +121,27 @@ def test_a_stopping_leader_waits_for_its_successor(replicated):
     assert leader.process.wait(60) == 0
     leader.start()
     wait_to_read(cluster, "t", values(numbered(0, 3)))
+
+
+def test_a_stopping_broker_without_replicas_gets_no_new_partition(replicated):
+    cluster = replicated(brokers=2, settings={"process.hang.timeout.ms": 60000})
+    staying, leaving = cluster.brokers[1], cluster.brokers[2]
+    worker = min(pid for pid, command in children(leaving.process.pid).items() if "--role worker" in command)
+    os.kill(worker, signal.SIGSTOP)  # so the broker's stop lasts
+    try:
+        leaving.process.terminate()
+        wait_for("its announcement", lambda: "stopping" in cluster.quorum.nodes[1].q("ls", "/brokers/2"), 15)
+        with Connection(staying.address) as connection:
+            # A broker that has applied the first creation has applied the announcement before it.
+            for topic in ({"name": "first", "num_partitions": -1, "replication_factor": -1,
+                           "assignments": [{"broker_ids": [1]}]},
+                          {"name": "t", "num_partitions": 4, "replication_factor": 1}):
+                response = connection.call("CreateTopics", 5, timeout_ms=30000, topics=[topic])
+                assert response["topics"][0]["error_code"] == 0
+    finally:
+        os.kill(worker, signal.SIGCONT)
+    assert leaving.process.wait(60) == 0
+    assert [partition["replicas"] for partition in cluster.partitions("t", staying)] == [[1]] * 4
 
 
 def test_a_broker_that_advertises_the_address_of_another_is_refused(replicated):
