@@ -2,11 +2,12 @@
 import collections
 import contextlib
 import errno
+import json
 import os
-import re
 import shutil
 import signal
 import subprocess
+from datetime import datetime, timedelta
 from pathlib import Path
 
 from cluster import children
@@ -16,6 +17,7 @@ from control.test_control_operations import begin, configure, describe
 
 ROLES = "worker", "agent", "groups", "storage", "fetcher", "tier", "mirror"
 DISK_BYTES = 4 << 30
+SECOND_DRAIN_WITHIN = timedelta(seconds=3)
 # These restart the nodes that growth is measured on, so they come only in the first third of a run.
 RESTARTING_ALL = "change_type", "kill_all_nodes", "kill_control_plane"
 SPARING = ("kill_broker", "kill_role", "kill_broker_and_quorum_node", "freeze_broker", "freeze_quorum_node",
@@ -27,16 +29,14 @@ def mount(*arguments):
     subprocess.run(["mount", *arguments], check=True)
 
 
-def find_second_drain(operations):
-    """If a partition is created on the drained brokers as they stop, they are started again. Returns those healings."""
-    stops = [f"broker-{n} exited with status 0" for n in (4, 5, 6)]
-    healings = [operation for operation in operations if operation["operationType"] == "HEAL_BROKER"
-                and operation["moldau"]["cause"]["message"] in stops]
-    details = (step.get("detail", "") for operation in healings for step in operation["moldau"]["steps"])
-    if not any(re.fullmatch(r"\d+ of [1-9]\d* replicas in sync", detail) for detail in details):
-        return set()
-    print("    the drained brokers had got a new partition")
-    return {operation["operationArn"] for operation in healings}
+def follows_new_partition(healing, audit_log):
+    """A partition can still be placed on drained brokers before their stop is known. They are then started again."""
+    if healing["moldau"]["cause"]["message"] not in [f"broker-{n} exited with status 0" for n in (4, 5, 6)]:
+        return False
+    began = datetime.fromisoformat(healing["creationTime"])
+    entries = map(json.loads, Path(audit_log).read_text().splitlines())
+    return any(entry["action"] in ("CreateTopics", "CreatePartitions") and entry["result"] == "OK"
+               and abs(datetime.fromisoformat(entry["time"]) - began) < SECOND_DRAIN_WITHIN for entry in entries)
 
 
 class Faults:
@@ -227,5 +227,9 @@ class Faults:
         self.cluster.wait_healthy()
         earlier = {operation["operationArn"] for operation in self.cluster.operations()}
         self.update("update_broker_count", TargetNumberOfBrokerNodes=3)
-        self.known_operations |= find_second_drain([operation for operation in self.cluster.operations()
-                                                    if operation["operationArn"] not in earlier])
+        for operation in self.cluster.operations():
+            if operation["operationArn"] in earlier or operation["operationType"] != "HEAL_BROKER":
+                continue
+            if follows_new_partition(operation, f"{self.cluster.plane.dir}/audit.log"):
+                print(f"    {operation['moldau']['node']} was drained a second time")
+                self.known_operations.add(operation["operationArn"])
