@@ -10,6 +10,7 @@ from cluster import children
 
 MIB = 1 << 20
 SAMPLES_MIN = 18
+CACHES_MAX = 2      # of one process: the storage process has one for each of its two threads
 # Less than this, or than a tenth, from one third of the samples to the next is not growth.
 TOLERANCES = {"memory": MIB, "descriptors": 5, "files": 30, "bytes": 16 * MIB}
 SANITIZER_MEMORY_TOLERANCE = 8 * MIB
@@ -17,6 +18,16 @@ SANITIZER_MEMORY_TOLERANCE = 8 * MIB
 
 def private_bytes(pid):
     return int(re.search(r"RssAnon:\s*(\d+)", Path(f"/proc/{pid}/status").read_text())[1]) * 1024
+
+
+def count_descriptors(pid):
+    """Without the cache of segment files, which follows the number of segments. A file that was deleted counts."""
+    targets = collections.Counter()
+    for link in Path(f"/proc/{pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            targets[os.readlink(link)] += 1
+    cached = sum(min(n, CACHES_MAX) for target, n in targets.items() if re.search(r"/\d{20}\.\w+$", target))
+    return targets.total() - cached
 
 
 def levels(what, values):
@@ -51,7 +62,7 @@ class Growth:
         for pid, name in self.processes.items():
             assert os.path.exists(f"/proc/{pid}"), f"{name} has ended, although it was not harmed"
             self.series["memory", name].append(private_bytes(pid))
-            self.series["descriptors", name].append(len(os.listdir(f"/proc/{pid}/fd")))
+            self.series["descriptors", name].append(count_descriptors(pid))
         sizes = []
         for directory, _, names in os.walk(f"{self.cluster.dir}/volumes", followlinks=True):
             for name in names:
