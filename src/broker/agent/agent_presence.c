@@ -291,7 +291,10 @@ static bool must_announce_stopping(const struct agent *a)
 		return false;
 	if (a->movable > 0)
 		return true;
-	/* A drained broker must get no new partition while it stops. The last broker must, or the creation fails. */
+	/*
+	 * Without the announcement, a drained broker would get new partitions while it stops. The last eligible broker
+	 * makes none, because the creation of a topic would then fail for lack of brokers.
+	 */
 	return has_eligible_peer(a);
 }
 
