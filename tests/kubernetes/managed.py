@@ -2,6 +2,7 @@
 
 import base64
 import json
+import re
 import subprocess
 import threading
 import time
@@ -155,7 +156,7 @@ class Load(threading.Thread):
         self.site, self.settings = site, {"bootstrap.servers": bootstrap, "log_level": 0, **settings}
         self.acknowledged, self.errors, self.sent, self.stopping = {}, [], 0, False
         self.latest, self.longest_wait = [-1] * PARTITIONS, 0.0
-        self.topic = topic
+        self.topic, self.implicitly_acknowledged = topic, 0
         admin = AdminClient(self.settings)
         admin.create_topics([NewTopic(topic, PARTITIONS, replicas)], request_timeout=120)[topic].result()
         self.start()
@@ -168,9 +169,15 @@ class Load(threading.Thread):
         self.acknowledged[int(record.value())] = record.offset()
         self.longest_wait = max(self.longest_wait, record.latency())
 
+    def log(self, _level, *words):
+        """librdkafka's logger. It reports no offset for a batch that only a later batch's response acknowledges."""
+        if found := re.search(r"(\d+) message\(s\) implicitly acked", words[-1]):
+            self.implicitly_acknowledged += int(found[1])
+
     def run(self):
         producer = Producer({**self.settings, "enable.idempotence": True, "on_delivery": self.on_delivery,
-                             "socket.timeout.ms": 10000, "socket.connection.setup.timeout.ms": 5000})
+                             "socket.timeout.ms": 10000, "socket.connection.setup.timeout.ms": 5000,
+                             "debug": "eos", "log_level": 7, "logger": self})
         while not self.stopping:
             for partition in range(PARTITIONS):
                 producer.produce(self.topic, str(self.sent), partition=partition)
@@ -178,6 +185,7 @@ class Load(threading.Thread):
             producer.poll(0)
             time.sleep(0.05)
         producer.flush(120)
+        producer.poll(1)        # for the rest of its log
 
     def wait_for_progress(self):
         mark = self.sent
@@ -204,11 +212,12 @@ class Load(threading.Thread):
         consumer.close()
         written = {(number % PARTITIONS, number // PARTITIONS): number for number in range(self.sent)}
         assert read == written, sorted(read.items() ^ written.items())[:20]
-        # librdkafka reports no offset if it learns only from a later batch's response that this one was stored.
+        without_offset = list(self.acknowledged.values()).count(None)
+        assert without_offset == self.implicitly_acknowledged, (without_offset, self.implicitly_acknowledged)
         misplaced = {number: offset for number, offset in self.acknowledged.items()
                      if offset not in (None, number // PARTITIONS)}
         assert not misplaced, misplaced
-        say(f"read back all {self.sent} records")
+        say(f"read back all {self.sent} records; {without_offset} were acknowledged without an offset")
 
 
 def problems_of(cluster):
