@@ -119,7 +119,8 @@ struct node {
 	struct node_health *health;	/* kept by health.c; may be NULL */
 	struct node_usage *usage;	/* kept by autoscaling/usage.c; may be NULL */
 	uint64_t renewal_retry_ms;	/* kept by certificates.c */
-	uint64_t stranded_ms;		/* kept by operations/machines/lost_machine.c, with the next */
+	uint64_t stranded_ms;		/* kept by operations/machines/lost_machine.c, with the next two */
+	bool has_left_only_copy;	/* it has moved, and a partition with one replica is offline */
 	char place_obstacle[CONTROL_WHY_BYTES];	/* why it has no other place yet, or "" */
 	uint64_t room_missed_ms;	/* kept by operations/machines/separation.c: when a search last failed, or 0 */
 	uint64_t down_ms;		/* kept by operations/status.c: since when it has not run, or 0 */

@@ -1,9 +1,13 @@
 """A cloud replaces or reboots the machines of a node pool, and nobody intervenes. Start it with ./run."""
 
+import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from confluent_kafka.admin import AdminClient, NewTopic
 
+from chart import MOLDAU, TOP
 from machines import ZONES
 from managed import Load, problems_of, say
 from policies import kubectl
@@ -49,6 +53,75 @@ def test_all_machines_are_replaced_twice_and_each_record_is_there_once(site, kin
             load.wait_for_progress()
         wait_until_redundant(pool, cluster)
         load.verify()
+        cluster.delete()
+
+
+def evict(pool, pod):
+    """As a drain does, but regardless of the budget."""
+    kubectl("cordon", pod["spec"]["nodeName"])
+    pool.site.delete(f"pods/{pod['metadata']['name']}")
+
+
+def test_two_drains_that_have_each_evicted_a_node_both_finish(site):
+    def replace(machine):
+        pool.drain(machine, DRAIN_TIMEOUT_S)
+        pool.delete_machine(machine)
+
+    with own_pool(site, "surge", ZONES) as pool:
+        pool.helm("install", "--create-namespace", "--wait", "--set", VALUES["local"])
+        cluster = pool.connect().create("shop").wait_until_well()
+        load = Load(pool.site, cluster.bootstrap())
+        for node in ("broker-1", "quorum-2"):
+            evict(pool, cluster.pod(node))
+        for zone in ZONES[:2]:
+            pool.add_machine(zone)
+        with ThreadPoolExecutor() as executor:
+            list(executor.map(replace, pool.members[:2]))
+        wait_until_redundant(pool, cluster)
+        load.verify()
+        cluster.delete()
+
+
+def test_a_broker_moves_without_its_only_copy_and_can_return_to_it(site):
+    def moldau(*arguments, stdin=None):
+        return subprocess.run([MOLDAU, *arguments, "--bootstrap", cluster.bootstrap(), "--timeout", "120"], input=stdin,
+                              stdout=subprocess.PIPE, text=True, timeout=300, check=True).stdout
+
+    def claims(node):
+        return [claim["metadata"]["name"] for claim in cluster.objects("persistentvolumeclaims", node)]
+
+    def is_filled_and_holds_drains():
+        status = cluster.objects("poddisruptionbudgets")[0]["status"]
+        return (status["currentHealthy"], status["desiredHealthy"]) == (3, 3)
+
+    with own_pool(site, "single", ZONES) as pool:
+        pool.helm("install", "--create-namespace", "--wait", "--set", VALUES["local"])
+        cluster = pool.connect().create("shop").wait_until_well()
+        load = Load(pool.site, cluster.bootstrap())
+        admin = AdminClient(load.settings)
+        for topic in (NewTopic("single", 1, replica_assignment=[[1]]),
+                      NewTopic("unclean", 1, replica_assignment=[[2]],
+                               config={"unclean.leader.election.enable": "true"})):
+            admin.create_topics([topic])[topic.topic].result(60)
+            moldau("produce", topic.topic, stdin="the only copy\n")
+        for zone in ZONES[:2]:
+            pool.add_machine(zone)
+        evict(pool, cluster.pod("broker-2"))
+        cluster.wait_for_operation("HEAL_BROKER UPDATE_COMPLETE", "broker-2", "the machine of the old one is gone")
+
+        old, = claims("broker-1")
+        evict(pool, cluster.wait_until_well().pod("broker-1"))
+        cluster.wait_for_operation("HEAL_BROKER UPDATE_FAILED", "broker-1 is back, but 1 of its partitions")
+        site.wait("the next drain must wait", is_filled_and_holds_drains)
+        assert "single-0" in problems_of(cluster)["partition_copy_missing"]
+
+        kubectl("uncordon", pool.members[0])
+        subprocess.run([TOP / "packaging/helm/release-claim", "--keep-data", pool.name, old], check=True, timeout=300)
+        cluster.wait_for_operation("HEAL_BROKER UPDATE_COMPLETE", "broker-1", "new volume")
+        assert moldau("consume", "single", "--from-beginning", "--count", "1") == "the only copy\n"
+        cluster.wait_until_well()
+        load.verify()
+        assert len(claims("broker-2")) == 2, "an unclean election must not cost the old volume"
         cluster.delete()
 
 

@@ -71,7 +71,11 @@ static void drain_beside_lost_machine(const struct victims *v)
 
 static void lose_two_machines(const struct victims *v)
 {
-	faults_inject_named("machine lost with its volume", v->quorum_node);
+	struct machine *first = v->quorum_node;
+
+	if (cluster_count_brokers(w.cluster) > 3)	/* two brokers of one zone share no partition */
+		first = machine_find(true, v->broker->id + 3);
+	faults_inject_named("machine lost with its volume", first);
 	pass_time(0, MINUTE);
 	faults_inject_named("machine lost with its volume", v->broker);
 }

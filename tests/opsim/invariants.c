@@ -104,7 +104,8 @@ static bool keeps_its_volume(struct machine *m)
 	       !(volume->terminating && m->pod.deleting && !volume->has_finalizer);
 }
 
-void check_give_up(struct machine *m, int number)
+/* With keeps_claim, check_old_claim() guards the single replicas. */
+static void check_other_copies(struct machine *m, int number, bool keeps_claim)
 {
 	const struct volume *volume = &m->volumes[number];
 	int quorum_copies = 0;
@@ -122,6 +123,8 @@ void check_give_up(struct machine *m, int number)
 
 		if (!part || w.committed[index] == 0 || volume->ends[index] < w.committed[index])
 			continue;
+		if (keeps_claim && meta_replication_factor(part) == 1)
+			continue;
 		for (int32_t i = 0; i < part->replicas.n; i++) {
 			struct machine *other = machine_find(true, part->replicas.v[i]);
 
@@ -133,12 +136,28 @@ void check_give_up(struct machine *m, int number)
 	}
 }
 
+void check_give_up(struct machine *m, int number)
+{
+	check_other_copies(m, number, false);
+}
+
+static bool has_single_replica(const struct machine *m)
+{
+	for (int index = 0; index < PARTITIONS_MAX && m->is_broker; index++) {
+		const struct meta_part *part = metadata_partition(index);
+
+		if (part && meta_ids_has(&part->replicas, m->id) && meta_replication_factor(part) == 1)
+			return true;
+	}
+	return false;
+}
+
 static void check_copies_in_sync(const struct machine *m)
 {
 	for (int index = 0; index < PARTITIONS_MAX && m->is_broker && !is_excused(); index++) {
 		const struct meta_part *part = metadata_partition(index);
 
-		if (!part || !meta_ids_has(&part->replicas, m->id))
+		if (!part || !meta_ids_has(&part->replicas, m->id) || meta_replication_factor(part) == 1)
 			continue;
 		int others = part->isr.n - meta_ids_has(&part->isr, m->id);
 
@@ -156,10 +175,13 @@ static void check_lost_machine(struct machine *m, int number)
 
 	count(C_MACHINE_REPLACED);
 	hosts_check_move(m, number);
-	check_copies_in_sync(m);
+	if (!hosts_is_known_as_deleted(volume->host))
+		check_copies_in_sync(m);
+	for (int i = 1; i <= number; i++)
+		m->volumes[i].is_kept |= has_single_replica(m);
 	volume->is_left = true;
 	volume->stranded = false;
-	check_give_up(m, number);
+	check_other_copies(m, number, true);
 	volume->stranded = is_stranded;
 }
 
@@ -198,11 +220,13 @@ void check_old_claim(struct machine *m, int number)
 	count(C_OLD_CLAIM_DELETED);
 	if (old == present || (!present->formatted && !is_excused()))
 		violate("LAST-COPY", "the old claim of %s is deleted before a new one has served", m->name);
-	for (int index = 0; index < PARTITIONS_MAX && m->is_broker && !is_excused(); index++) {
+	for (int index = 0; index < PARTITIONS_MAX && m->is_broker; index++) {
 		const struct meta_part *part = metadata_partition(index);
 		int64_t end = old->ends[index] < w.committed[index] ? old->ends[index] : w.committed[index];
 
-		if (part && meta_ids_has(&part->replicas, m->id) && present->ends[index] < end)
+		if (!part || (is_excused() && part->replicas.n > 1))
+			continue;
+		if (meta_ids_has(&part->replicas, m->id) && present->ends[index] < end)
 			violate("LAST-COPY", "the old claim of %s is deleted before partition %d is filled",
 				m->name, index);
 	}
@@ -501,7 +525,7 @@ static bool has_orphan(const struct machine *m)
 
 		if (i > m->volume && volume->serial && (!m->template || volume->is_reserved || !volume->host))
 			return true;
-		if (i < m->volume && volume->is_left && !(m->is_broker && has_offline_partition(m)))
+		if (i < m->volume && volume->is_left && !volume->is_kept && !(m->is_broker && has_offline_partition(m)))
 			return true;
 	}
 	return m->placeholder.uid != 0;

@@ -116,7 +116,7 @@ void operator_create_topics(void)
 	metadata_create_topic("accounts", 3);
 	if (random_percent(30))
 		metadata_create_topic("both", 2);
-	if (random_percent(35) && !w.has_cloud)	/* a single replica would go with its machine */
+	if (random_percent(35) && !w.has_cloud)	/* some clouds add it themselves */
 		metadata_create_topic("cache", 1);
 }
 

@@ -98,6 +98,7 @@ struct volume {
 	bool stranded;			/* that host is lost */
 	bool is_reserved;		/* its claim was made for a placeholder */
 	bool is_left;			/* its node has moved away from its host */
+	bool is_kept;			/* it or a later one was left with the only replica of a partition */
 	enum meta_disk disk;
 	uint64_t repair_ms;		/* when the operator repairs it, or deletes its claim if it is stranded */
 	int64_t asked_gib, device_gib, mounted_gib;	/* volumes.c: of the claim, the device and its file system */
@@ -304,6 +305,7 @@ void hosts_add_waiting_pods(int host);
 bool hosts_is_lost(int host);
 /* Whether it is lost or cordoned, as far as the control plane can know. */
 bool hosts_was_just_away(int host);
+bool hosts_is_known_as_deleted(int host);
 /* The node leaves this volume, because its host is away. */
 void hosts_check_move(struct machine *m, int number);
 void hosts_check_return(struct machine *m, uint64_t elapsed_ms);

@@ -32,10 +32,9 @@ static enum budget_plan plan_budget_for_others(struct launcher *l, const struct 
 	/* A restart costs no machine, and the trouble of others must not block a change of this cluster. */
 	if (has_refused_stop(cluster, kind) || mutant(ALLOWS_NEXT_DRAIN))
 		return BUDGET_OPEN;
-	for (const struct cluster *other = cluster->control->clusters; other; other = other->next)
-		for (const struct node *node = other->nodes; node; node = node->next)
-			if (plan_holds_budget(node, cluster, kind))
-				return BUDGET_CLOSE;
+	for (const struct node *node = cluster->nodes; node; node = node->next)
+		if (plan_holds_budget(node, kind))
+			return BUDGET_CLOSE;
 	return kubernetes_plan_budget_for_store(l, cluster, kind);
 }
 

@@ -10,8 +10,9 @@
  *         away. So the one disruption budget decides between it and a drain, however late the caches are. The budget
  *         does not count a pod that is not ready, and such a pod is deleted. A planned stop that is refused, or that
  *         has not begun in time, is withdrawn: it must not turn into a kill for being overdue.
- * KUBE-7  A budget allows no drain while a node that it does not count waits for a machine or is filled after a move,
+ * KUBE-7  A budget allows no drain while another node of its cluster waits for a machine or is filled after a move,
  *         or a node of the state store is down. The drain that has caused this may finish, and a planned stop may pass.
+ *         That of the brokers also waits for the partitions that a move has left offline.
  */
 #ifndef CONTROL_KUBERNETES_STOP_PLAN_H
 #define CONTROL_KUBERNETES_STOP_PLAN_H
@@ -115,20 +116,15 @@ static inline bool plan_has_pod_on(const struct cluster *cluster, enum node_kind
 	return false;
 }
 
-/*
- * Whether that budget must wait for this node (KUBE-7). A second missing machine would stop all replacements, also
- * those of other clusters (LOST-3).
- */
-static inline bool plan_holds_budget(const struct node *node, const struct cluster *cluster, enum node_kind kind)
+/* Whether its cluster's budget of that kind must wait for this node (KUBE-7). */
+static inline bool plan_holds_budget(const struct node *node, enum node_kind kind)
 {
-	if (node->cluster == cluster && node->kind == kind)	/* the budget counts it */
-		return false;
-	/* LOST-3 ignores a deleted machine. A cluster that cannot heal would block the drains of all others. */
-	if (node->cluster != cluster && node->process.is_machine_deleted)
-		return false;
+	/* The budget counts its pod. But once that is ready, the cloud would go on to the next only copy. */
+	if (node->kind == kind)
+		return node->has_left_only_copy;
 	if (node->stranded_ms > 0)
-		return !plan_has_pod_on(cluster, kind, node_get_machine(node));
-	if (node->cluster != cluster || node_get_stranded_volume(node) == 0)
+		return !plan_has_pod_on(node->cluster, kind, node_get_machine(node));
+	if (node_get_stranded_volume(node) == 0)
 		return false;
 	return !node->serving || node->process.is_unready;
 }

@@ -75,8 +75,16 @@ static bool can_leave_terminating_volume(const struct node *node)
 
 	if (mutant(LEAVES_DELETED_CLAIM))
 		return true;
-	return meta && node->serving && !readiness_find_other_unready(node->cluster, node).node &&
-	       (node->kind == NODE_QUORUM || plan_summarize_replicas(meta, node->id).needed == 0);
+	if (!meta || !node->serving || readiness_find_other_unready(node->cluster, node).node)
+		return false;
+	if (node->kind == NODE_QUORUM)
+		return true;
+	struct replica_summary replicas = plan_summarize_replicas(meta, node->id);
+
+	/* What it has left on a lost machine must not keep it from going back there. */
+	if (node_get_stranded_volume(node) != 0)
+		return replicas.needed == replicas.left_behind;
+	return replicas.needed == 0;
 }
 
 /* Of a node that works: a reason to give it a new volume, if that is safe now. */
@@ -150,8 +158,12 @@ static struct volume_facts gather_volume_facts(const struct operation *op)
 	};
 	const struct meta_broker *broker = node->kind == NODE_BROKER && meta ? meta_broker(meta, node->id) : NULL;
 
-	if (node->kind == NODE_BROKER && meta && !mutant(GIVES_UP_LAST_COPY))
-		facts.partitions_not_elsewhere = plan_summarize_replicas(meta, node->id).not_elsewhere;
+	if (node->kind == NODE_BROKER && meta && !mutant(GIVES_UP_LAST_COPY)) {
+		struct replica_summary replicas = plan_summarize_replicas(meta, node->id);
+
+		facts.partitions_not_elsewhere = replicas.not_elsewhere;
+		facts.partitions_offline_single = replicas.offline_single;
+	}
 	facts.has_majority |= mutant(ASSUMES_MAJORITY);
 	facts.is_back = launcher->is_remote && !node->process.running && !node->stop_requested && broker &&
 			broker->registered;
@@ -197,6 +209,11 @@ static enum step_result fence_working_node(struct operation *op)
 
 	if (!node->serving) {
 		step_set_detail(op, "waiting to see whether %s works", node->name);
+		return STEP_WAIT;
+	}
+	/* Its budget is closed, and opens only briefly after a refusal (KUBE-7). The next healing would miss that. */
+	if (node->process.stop_obstacle && node->has_left_only_copy) {
+		step_set_detail(op, "%s %s", node->name, node->process.stop_obstacle);
 		return STEP_WAIT;
 	}
 	if (node->process.stop_obstacle) {
@@ -285,7 +302,7 @@ static enum step_result replace_volume(struct operation *op, const struct volume
 
 	must(!op->node->process.running);
 	must(facts->has_majority);	/* HEAL-2 */
-	must(!has_data || (facts->partitions_not_elsewhere == 0 && !facts->another_is_filling));  /* HEAL-1, HEAL-7 */
+	must(!has_data || (!plan_risks_last_copy(facts) && !facts->another_is_filling));  /* HEAL-1, HEAL-7 */
 	int err = launcher->calls->create_volume(launcher, op->node, why);
 
 	if (err == E_AGAIN)
@@ -295,8 +312,8 @@ static enum step_result replace_volume(struct operation *op, const struct volume
 	op->node->failed_starts = 0;
 	if (disks_is_cause(op))
 		disks_note_replaced(op->node);
-	if (facts->is_stranded && node_get_stranded_volume(op->node) == 0)
-		node_put_stranded_volume(op->node, json_integer(old));
+	if (facts->is_stranded)
+		lost_machine_note_move(op->node, old);
 	op->node->stranded_ms = 0;
 	node_drop_volume_served(op->node);
 	cluster_save(op->cluster);

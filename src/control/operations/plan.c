@@ -22,6 +22,13 @@ static bool has_live_leader(const struct meta *meta, const struct meta_part *par
 	return leader && meta_broker_alive(leader);
 }
 
+static bool is_left_behind(const struct meta_part *part, const struct meta_broker *broker)
+{
+	if (!broker || uuid_is_zero(&part->lost_directory))
+		return false;
+	return !uuid_eq(&part->lost_directory, &broker->state.storage.directory);
+}
+
 static void add_partition(struct replica_summary *summary, const struct meta *meta, const struct meta_part *part,
 			  int32_t broker_id)
 {
@@ -32,6 +39,10 @@ static void add_partition(struct replica_summary *summary, const struct meta *me
 	if (has_leader && !in_sync)
 		summary->lagging++;
 	summary->offline += !has_leader;
+	if (!has_leader && meta_replication_factor(part) == 1) {
+		summary->offline_single++;
+		summary->left_behind += is_left_behind(part, meta_broker(meta, broker_id));
+	}
 	if (!has_leader || part->leader == broker_id)
 		summary->not_elsewhere++;
 	if (in_sync && part->isr.n == 1 && part->replicas.n > 1)
@@ -121,6 +132,14 @@ static bool is_volume_suspect(const struct volume_facts *facts)
 	return facts->failed_starts >= PLAN_FAILED_STARTS_MAX;
 }
 
+bool plan_risks_last_copy(const struct volume_facts *facts)
+{
+	/* The volume of a lost machine stays for its single replicas (LOST-4), unless somebody has deleted it. */
+	if (facts->is_stranded && (facts->state == VOLUME_FORMATTED || facts->state == VOLUME_BLANK))
+		return facts->partitions_not_elsewhere > facts->partitions_offline_single;
+	return facts->partitions_not_elsewhere > 0;
+}
+
 enum volume_plan plan_volume(const struct volume_facts *facts)
 {
 	bool works = facts->state == VOLUME_FORMATTED || facts->state == VOLUME_TERMINATING ||
@@ -128,7 +147,7 @@ enum volume_plan plan_volume(const struct volume_facts *facts)
 
 	/* The deleted volume still has its data, which may be the last copy of a partition (HEAL-7). */
 	if (facts->state == VOLUME_RETAINED && facts->has_majority &&
-	    (facts->another_is_filling || facts->partitions_not_elsewhere > 0))
+	    (facts->another_is_filling || plan_risks_last_copy(facts)))
 		return PLAN_WAIT_FOR_COPIES;
 
 	/* A node gets an empty volume only while a majority of the quorum serves without it (HEAL-2). */
@@ -141,7 +160,7 @@ enum volume_plan plan_volume(const struct volume_facts *facts)
 	 * A volume that works is not given up while it may have the only copy of records or of metadata (HEAL-1,
 	 * HEAL-2, HEAL-6).
 	 */
-	if (!facts->has_majority || facts->another_is_filling || facts->partitions_not_elsewhere > 0 || facts->is_back)
+	if (!facts->has_majority || facts->another_is_filling || plan_risks_last_copy(facts) || facts->is_back)
 		return PLAN_KEEP_VOLUME;
 	return PLAN_NEW_VOLUME;
 }

@@ -4,6 +4,7 @@
  * Invariants:
  *   HEAL-1  A broker's working volume is given up only if each of its partitions has a leader elsewhere, and only
  *           while no other broker is filling a new volume. A quorum node waits only for other quorum nodes.
+ *           A partition with one replica does not tie it to a lost machine, whose volume is then kept (LOST-4).
  *   HEAL-2  A node gets a new volume only while a majority of the quorum serves without it.
  *   HEAL-3  A volume on which the node has never served is not replaced for its failures: another would not help.
  *   HEAL-4  A volume is replaced for being slow or failing only while most other brokers' disks are well, and each of
@@ -31,6 +32,8 @@ struct replica_summary {
 	int total;
 	int lagging;			/* they have a leader, and this broker is not in their ISR */
 	int offline;			/* they have no leader */
+	int offline_single;		/* of those, they have one replica; not_elsewhere and needed count them too */
+	int left_behind;		/* of those, their copy is not on the volume with which it last registered */
 	int not_elsewhere;		/* no other live broker leads them */
 	int sole_in_sync;		/* they have other replicas, but this broker is the whole ISR */
 	int needed;			/* they would lack in-sync replicas without it; see HEAL-4 */
@@ -47,6 +50,7 @@ struct volume_facts {
 	bool has_majority;		/* of the quorum, without this node; for a broker the metadata is known too */
 	bool another_is_filling;
 	int partitions_not_elsewhere;	/* 0 for a quorum node */
+	int partitions_offline_single;	/* of those */
 };
 
 enum volume_plan { PLAN_KEEP_VOLUME, PLAN_NEW_VOLUME, PLAN_WAIT_FOR_MAJORITY, PLAN_WAIT_FOR_COPIES };
@@ -70,6 +74,8 @@ int plan_name_offline(const struct meta *meta, int32_t above_id, char ret[PLAN_N
  * NULL: nothing speaks against it.
  */
 const char *plan_doubt_metadata(const struct meta *meta, const struct node *node, uint64_t now_ms);
+/* Whether a new volume could cost the last copy of a partition. */
+bool plan_risks_last_copy(const struct volume_facts *facts);
 enum volume_plan plan_volume(const struct volume_facts *facts);
 enum disk_plan plan_disk(const struct meta *meta, int32_t broker_id, bool replaced_lately);
 /* LOST-3 of lost_machine.h. */

@@ -2,7 +2,8 @@
  * cloud.c - the seeds from CLOUD_SEEDS on: a cloud replaces every machine twice, or reboots one, and nobody intervenes.
  *
  * For each machine it adds a new one, drains the old one, and deletes it. When a drain times out, a real cloud deletes
- * the machine regardless or abandons the upgrade, so that is a violation.
+ * the machine regardless or abandons the upgrade, so that is a violation. Only a partition that has lost its single
+ * replica may hold a drain for so long. The machine is then deleted, and all other partitions must survive.
  */
 #include "kubernetes.h"
 
@@ -11,7 +12,8 @@
 struct cloud cloud;
 
 static struct {
-	bool only_reboots;
+	bool only_reboots, has_single_replicas, loses_two_brokers;
+	int surge;			/* how many machines are drained at once */
 	uint64_t timeout_ms;		/* of a drain */
 	uint64_t wait_ms, copy_ms;	/* for a deleted machine, and then for a broker's data */
 	uint64_t small_due_ms;		/* by when the quorum and the store must have left the deleted machines */
@@ -26,9 +28,15 @@ void cloud_open(uint64_t seed)
 	cloud.has_static_store = seed % 8 == 5;
 	cloud.may_be_read = random_percent(50);
 	pool.only_reboots = seed % 4 == 3;
+	pool.has_single_replicas = seed % 16 == 12;
+	pool.surge = seed % 16 == 9 ? 2 : 1;
+	pool.loses_two_brokers = seed % 16 == 8;
+	cloud.may_be_read |= pool.loses_two_brokers;
 	pool.wait_ms = cloud.may_be_read || cloud.has_network_volumes ? 0 : w.lost_machine_ms;
 	pool.timeout_ms = pool.wait_ms == 0 && random_percent(70) ? 15 * MINUTE : HOUR;
-	if (random_percent(70))
+	if (pool.surge > 1)	/* a machine that waits for the other drain is not deleted, and so is waited for */
+		pool.timeout_ms = HOUR;
+	else if (random_percent(70) && !pool.loses_two_brokers)
 		pool.copy_ms = random_between(0, pool.timeout_ms - pool.wait_ms - SLACK_MS);
 }
 
@@ -78,6 +86,14 @@ static void check_eviction(const struct machine *evicted)
 			violate("REDUNDANT", "%s is evicted before %s is back", evicted->name, m->name);
 }
 
+static bool is_any_partition_offline(void)
+{
+	for (int index = 0; index < PARTITIONS_MAX; index++)
+		if (metadata_partition(index) && metadata_is_offline(metadata_partition(index)))
+			return true;
+	return false;
+}
+
 /* True: the host has no pod left. A drain does not ask for all of them at the same moment. */
 static bool evict_pods(int host)
 {
@@ -93,32 +109,88 @@ static bool evict_pods(int host)
 			continue;
 		note("the cloud evicts the pod of %s", m->name);
 		count(C_DRAIN);
-		check_eviction(m);
+		if (m->is_broker && is_any_partition_offline())
+			violate("LAST-COPY", "%s is evicted although the last drain has cost a partition", m->name);
+		if (pool.surge == 1)
+			check_eviction(m);
 		check_planned_stop(m);
 		pod_delete(m, MINUTE);
 	}
 	return is_empty;
 }
 
-static void drain(int host)
+static void check_timeout(int host)
+{
+	if (!pool.has_single_replicas || !is_any_partition_offline())
+		violate("REDUNDANT", "the drain of host %d times out", host);
+	for (const struct machine *m = w.machines; m < w.machines + MACHINES; m++)
+		if (m->pod.host == host)
+			check_eviction(m);
+}
+
+static void delete_host(int host)
+{
+	hosts_delete(host);
+	pool.small_due_ms = w.now_ms + pool.wait_ms + SLACK_MS;
+}
+
+/* True: the drain is over. */
+static bool continue_drain(int host, uint64_t end_ms)
+{
+	if (hosts_is_deleted(host))
+		return true;
+	if (!evict_pods(host)) {
+		if (w.now_ms < end_ms)
+			return false;
+		check_timeout(host);
+	}
+	if (!pool.only_reboots)
+		delete_host(host);
+	return true;
+}
+
+/* Of pool.surge hosts. */
+static void drain(int first)
 {
 	uint64_t end_ms = w.now_ms + pool.timeout_ms;
 
-	hosts_set_cordoned(host, true);
+	for (int host = first; host < first + pool.surge; host++)
+		hosts_set_cordoned(host, true);
 	if (random_percent(40))		/* its leading replica was there */
 		control_crash(random_between(0, 15 * SECOND));
-	for (; !evict_pods(host); pass_moment())
-		if (w.now_ms >= end_ms)
-			violate("REDUNDANT", "the drain of host %d times out", host);
+	for (;; pass_moment()) {
+		bool is_over = true;
+
+		for (int host = first; host < first + pool.surge; host++)
+			is_over &= continue_drain(host, end_ms);
+		if (is_over)
+			return;
+	}
+}
+
+/* Two drains have timed out on their brokers, after the small nodes have left. */
+static void delete_hosts_of_two_brokers(void)
+{
+	for (int host = 1; host <= 2; host++) {
+		hosts_add();
+		hosts_set_cordoned(host, true);
+		state_store_drain(host);
+		pod_delete(machine_find(false, host), MINUTE);
+		pass_time(w.lost_machine_ms + SLACK_MS);
+	}
+	delete_host(1);
+	delete_host(2);
+	pass_time(2 * SLACK_MS);
+	if (!machine_find(true, 1)->pod.ready || !machine_find(true, 2)->pod.ready)
+		violate("REDUNDANT", "two brokers whose machines are deleted are not replaced");
 }
 
 static void replace_all_hosts_twice(void)
 {
-	for (int host = 1, last = 2 * hosts_count(); host <= last; host++) {
-		hosts_add();
+	for (int host = 1, last = 2 * hosts_count(); host <= last; host += pool.surge) {
+		for (int i = 0; i < pool.surge; i++)
+			hosts_add();
 		drain(host);
-		hosts_delete(host);
-		pool.small_due_ms = w.now_ms + pool.wait_ms + SLACK_MS;
 		pass_time(random_between(20 * SECOND, MINUTE));
 	}
 	pass_time(pool.timeout_ms);
@@ -156,12 +228,16 @@ static void reboot_host(int host)
 
 void cloud_run(void)
 {
+	if (pool.has_single_replicas)
+		metadata_create_topic("cache", 1);
 	pass_time(20 * SECOND);
-	if (is_listed(META_LAUNCHER_POOL_UPGRADE) != (pool.wait_ms > 0))
+	if (is_listed(META_LAUNCHER_POOL_UPGRADE) != (pool.wait_ms > 0 || pool.has_single_replicas))
 		violate("SAYS-WHY", "health is wrong about whether nodes.readMachines is needed");
 	w.faults_on = true;
 	if (pool.only_reboots)
 		reboot_host((int)random_between(1, QUORUM_NODES));
+	else if (pool.loses_two_brokers && w.truth->topics_n == 1)	/* each partition has three replicas */
+		delete_hosts_of_two_brokers();
 	else
 		replace_all_hosts_twice();
 	for (int index = 0; index < STORE_NODES; index++)

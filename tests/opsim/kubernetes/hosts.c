@@ -332,7 +332,7 @@ static bool are_peers(const struct machine *a, const struct machine *b)
 	return !a->is_broker;
 }
 
-static bool is_known_as_deleted(int host)
+bool hosts_is_known_as_deleted(int host)
 {
 	return site.may_be_read && hosts_is_deleted(host);
 }
@@ -341,7 +341,7 @@ static bool has_long_waited(const struct machine *m)
 {
 	const struct volume *volume = &m->volumes[m->pod.volume];
 
-	if (!m->pod.uid || m->pod.host || m->pod.deleting || volume->is_left || is_known_as_deleted(volume->host))
+	if (!m->pod.uid || m->pod.host || m->pod.deleting || volume->is_left || hosts_is_known_as_deleted(volume->host))
 		return false;
 	return hosts_is_away(volume->host) && w.now_ms > m->pod.due_ms + NOTICE_MS;
 }
@@ -350,8 +350,8 @@ static bool has_long_waited(const struct machine *m)
 static void check_common_cause(const struct machine *m, int host)
 {
 	for (const struct machine *other = w.machines; other < w.machines + MACHINES; other++)
-		if (cluster_count_brokers(w.cluster) <= 6 && has_long_waited(other) &&
-		    other->volumes[other->pod.volume].host != host)
+		if (cluster_count_brokers(w.cluster) <= 6 && other->is_broker == m->is_broker &&
+		    has_long_waited(other) && other->volumes[other->pod.volume].host != host)
 			violate("BLAME", "%s is moved while the machine of %s is missing too", m->name, other->name);
 }
 
@@ -360,9 +360,9 @@ void hosts_check_move(struct machine *m, int number)
 	int from = m->volumes[number].host, to = m->volumes[number + 1].host;
 	uint64_t away_for_ms = w.now_ms - hosts[from].away_ms;
 
-	if (away_for_ms < w.lost_machine_ms && !is_known_as_deleted(from))
+	if (away_for_ms < w.lost_machine_ms && !hosts_is_known_as_deleted(from))
 		violate("BLAME", "the machine of %s is replaced while it may be about to return", m->name);
-	if (w.cluster && !is_known_as_deleted(from))
+	if (w.cluster && !hosts_is_known_as_deleted(from))
 		check_common_cause(m, from);
 	for (struct machine *other = w.machines; other < w.machines + MACHINES && to && to != from; other++)
 		if (are_peers(m, other) && machine_volume(other)->host == to)

@@ -43,6 +43,24 @@ Test(heal_plan, a_stranded_volume_is_given_up_only_with_a_majority_and_no_last_c
 	}
 }
 
+Test(heal_plan, a_single_replica_is_left_only_on_a_stranded_volume_that_stays)
+{
+	struct volume_facts facts = { .state = VOLUME_FORMATTED, .has_served = true, .has_majority = true,
+				      .failed_starts = PLAN_FAILED_STARTS_MAX,
+				      .partitions_not_elsewhere = 1, .partitions_offline_single = 1 };
+
+	cr_assert_eq(plan_volume(&facts), PLAN_KEEP_VOLUME);
+	facts.is_stranded = true;
+	cr_assert_eq(plan_volume(&facts), PLAN_NEW_VOLUME);
+	facts.state = VOLUME_RETAINED;
+	cr_assert_eq(plan_volume(&facts), PLAN_WAIT_FOR_COPIES);
+	facts.state = VOLUME_TERMINATING;
+	cr_assert_eq(plan_volume(&facts), PLAN_KEEP_VOLUME);
+	facts.state = VOLUME_FORMATTED;
+	facts.partitions_not_elsewhere++;
+	cr_assert_eq(plan_volume(&facts), PLAN_KEEP_VOLUME);
+}
+
 Test(heal_plan, more_than_one_machine_and_more_than_a_fifth_are_many)
 {
 	cr_assert_not(plan_are_many_machines(1, 3));

@@ -70,27 +70,23 @@ Test(machines, only_a_deleted_machine_is_not_waited_for)
 
 Test(machines, a_stranded_node_holds_the_next_drain_but_not_its_own)
 {
-	struct cluster *cluster = make_cluster("abcabc"), *other = make_cluster("bcdbcd");
+	struct cluster *cluster = make_cluster("abcabc");
 	struct node *broker = cluster_find_node(cluster, NODE_BROKER, 1);
 
-	cr_assert_not(plan_holds_budget(broker, other, NODE_BROKER));
 	broker->stranded_ms = 1;
-	cr_assert(plan_holds_budget(broker, other, NODE_BROKER));
-	cr_assert_not(plan_holds_budget(broker, cluster, NODE_QUORUM));
+	cr_assert_not(plan_holds_budget(broker, NODE_QUORUM));
 	cluster->nodes->process.running = false;
-	cr_assert(plan_holds_budget(broker, cluster, NODE_QUORUM));
+	cr_assert(plan_holds_budget(broker, NODE_QUORUM));
 }
 
-Test(machines, a_deleted_machine_holds_only_the_budgets_of_its_own_cluster)
+Test(machines, an_only_copy_on_a_lost_machine_holds_the_drains_of_brokers)
 {
-	struct cluster *cluster = make_cluster("bcdabc"), *other = make_cluster("bcdbcd");
-	struct node *broker = cluster_find_node(cluster, NODE_BROKER, 1);
+	struct node *broker = cluster_find_node(make_cluster("abcabc"), NODE_BROKER, 1);
 
-	broker->stranded_ms = 1;
-	broker->process.is_machine_deleted = true;
-	cr_assert(plan_holds_budget(broker, cluster, NODE_QUORUM));
-	cr_assert_not(plan_holds_budget(broker, other, NODE_QUORUM));
-	cr_assert_not(plan_holds_budget(broker, other, NODE_BROKER));
+	cr_assert_not(plan_holds_budget(broker, NODE_BROKER));
+	broker->has_left_only_copy = true;
+	cr_assert(plan_holds_budget(broker, NODE_BROKER));
+	cr_assert_not(plan_holds_budget(broker, NODE_QUORUM));
 }
 
 Test(machines, health_warns_of_a_single_replica_on_a_local_volume)
@@ -104,7 +100,7 @@ Test(machines, health_warns_of_a_single_replica_on_a_local_volume)
 	struct cluster *cluster = make_cluster("abcabc");
 
 	cr_assert(pool_upgrade_describe_risk(cluster, &meta, text));
-	cr_assert_str_eq(text, "broker-2 would not be replaced, because it has the only replica of t-1");
+	cr_assert_str_eq(text, "the machine of broker-2 would be deleted with the only replica of t-1");
 	cluster_find_node(cluster, NODE_BROKER, 2)->process.has_local_volume = false;
 	cr_assert_not(pool_upgrade_describe_risk(cluster, &meta, text));
 }

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/minmax.h"
 #include "base/mutant.h"
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
@@ -10,6 +11,22 @@
 #include "control/operations/readiness.h"
 #include "control/operations/trial.h"
 #include "control/operations/machines/placement.h"
+
+static bool is_machine_missing(const struct node *node)
+{
+	return node->process.is_unplaced && !node->process.is_machine_deleted;
+}
+
+static bool is_machine_of_peer_missing(const struct node *node)
+{
+	for (const struct node *other = node->cluster->nodes; other; other = other->next) {
+		if (other == node || other->kind != node->kind)
+			continue;
+		if (is_machine_missing(other) && !json_equal(node_json_machine(other), node_json_machine(node)))
+			return true;
+	}
+	return false;
+}
 
 static bool are_many_missing(const struct control *control)
 {
@@ -21,7 +38,7 @@ static bool are_many_missing(const struct control *control)
 
 			if (machine[0])
 				json_object_set_new(all, machine, json_true());
-			if (node->process.is_unplaced && !node->process.is_machine_deleted)
+			if (is_machine_missing(node))
 				json_object_set_new(missing, machine[0] ? machine : node_get_address(node),
 						    json_true());
 		}
@@ -39,14 +56,29 @@ static bool is_needed(const struct node *node)
 
 	if (!meta)
 		return true;
-	return node->kind == NODE_BROKER && plan_summarize_replicas(meta, node->id).needed > 0 &&
-	       !mutant(MOVES_NEEDED_REPLICAS);
+	if (node->kind == NODE_QUORUM || mutant(MOVES_NEEDED_REPLICAS))
+		return false;
+	struct replica_summary replicas = plan_summarize_replicas(meta, node->id);
+
+	/* It has nothing to copy, so a move would only take it away from its data. */
+	if (cluster_count_brokers(node->cluster) == 1 || mutant(WAITS_FOR_SINGLE_REPLICA))
+		return replicas.needed > 0;
+	/* Two brokers whose machines are deleted would wait for each other until the last replica is deleted too. */
+	if (node->process.is_machine_deleted)
+		return replicas.not_elsewhere > replicas.offline_single;
+	/* If it waited for a single replica, the cloud would go on and delete the other replicas of all topics. */
+	return replicas.needed > replicas.offline_single;
 }
 
 /* A switch or a power supply is the likely cause, and the machines will return with their data (LOST-3). */
 static bool has_common_cause(const struct node *node)
 {
-	return !node->process.is_machine_deleted && are_many_missing(node->cluster->control);
+	if (node->process.is_machine_deleted)
+		return false;
+	/* Each budget lets a drain take one node. Two drains that got one each would wait for each other for ever. */
+	if (!is_machine_of_peer_missing(node) && !mutant(WAITS_FOR_OTHER_DRAIN))
+		return false;
+	return are_many_missing(node->cluster->control);
 }
 
 bool lost_machine_is_wait_over(const struct control *control, uint64_t since_ms, bool is_deleted)
@@ -84,6 +116,19 @@ bool lost_machine_reserve_place(struct node *node)
 	if (mutant(MOVES_WITHOUT_PLACE))
 		return true;
 	return launcher->calls->reserve_place(launcher, node, peers, node->place_obstacle) == OK;
+}
+
+void lost_machine_note_move(struct node *node, int64_t volume)
+{
+	if (node_get_stranded_volume(node) == 0)
+		node_put_stranded_volume(node, json_integer(volume));
+	if (node->kind == NODE_QUORUM)
+		return;
+	struct replica_summary replicas = plan_summarize_replicas(monitor_metadata(node->cluster), node->id);
+
+	/* An unclean election restarts such a partition empty, and the node would then pass for filled (LOST-4). */
+	if (replicas.offline_single > replicas.left_behind)
+		node_put_kept_volume(node, json_integer(volume));
 }
 
 void lost_machine_describe(const struct node *node, char *ret)
@@ -131,11 +176,21 @@ static void delete_old_volume(struct node *node)
 	if (old == 0 || (!is_filled(node) && !mutant(DELETES_BEFORE_FILLED)))
 		return;
 	/* The machine may have returned at the last moment, and the node with it to its old volume. */
-	for (; old < node_get_volume(node); old++)
+	for (old = max(old, node_get_kept_volume(node) + 1); old < node_get_volume(node); old++)
 		if (launcher->calls->delete_volume(launcher, node, old, why) != OK)
 			return;
 	node_drop_stranded_volume(node);
 	cluster_save(node->cluster);
+}
+
+static void observe_only_copies(struct node *node)
+{
+	const struct meta *meta = monitor_metadata(node->cluster);
+
+	if (node->kind == NODE_QUORUM || node_get_stranded_volume(node) == 0 || mutant(DRAINS_NEXT_ONLY_COPY))
+		node->has_left_only_copy = false;
+	else if (meta)
+		node->has_left_only_copy = plan_summarize_replicas(meta, node->id).offline_single > 0;
 }
 
 void lost_machine_update(struct cluster *cluster)
@@ -149,5 +204,6 @@ void lost_machine_update(struct cluster *cluster)
 		if (node->stranded_ms == 0)
 			node->place_obstacle[0] = 0;
 		delete_old_volume(node);
+		observe_only_copies(node);
 	}
 }

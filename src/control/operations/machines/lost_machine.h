@@ -5,14 +5,18 @@
  *
  * LOST-1  The node has been stranded for control->lost_machine_ms without a break, as seen by this process. A machine
  *         that is known to be deleted is not waited for.
- * LOST-2  Each of its partitions has min.insync.replicas, or else all its other replicas, in sync elsewhere.
- * LOST-3  At most one machine, or a fifth of those of all clusters, is missing. Deleted ones do not count.
- * LOST-4  The old volume is deleted only when the node serves on the new one, and has all its replicas in sync.
+ * LOST-2  Each of its replicated partitions has min.insync.replicas, or else all its other replicas, in sync elsewhere.
+ *         If the machine is deleted, a leader suffices. A cluster's only broker stays with its partitions.
+ * LOST-3  No other node of its cluster and kind lacks another machine, or at most a fifth of the machines of all
+ *         clusters are missing. Deleted ones do not count.
+ * LOST-4  The old volume is deleted only when the node serves on the new one, and has all its replicas in sync. One
+ *         that had the only replica of a partition is left to the operator.
  * LOST-5  The node keeps the old volume until the new one exists, on a machine with room for it.
  * LOST-6  That machine has no other quorum node, or for a broker no other replica of its partitions.
  *
  * The record of a node has `machine`, on which it last was, and `strandedVolume`, the number of that old volume. If
- * the new machine is lost too before LOST-4 holds, all volumes from that number on are old ones.
+ * the new machine is lost too before LOST-4 holds, all volumes from that number on are old ones. Those up to
+ * `keptVolume` are not deleted.
  */
 #ifndef CONTROL_OPERATIONS_MACHINES_LOST_MACHINE_H
 #define CONTROL_OPERATIONS_MACHINES_LOST_MACHINE_H
@@ -29,6 +33,8 @@ void lost_machine_update(struct cluster *cluster);
 bool lost_machine_may_replace(const struct node *node);
 /* For a node that may be replaced: looks for its next place, and says whether LOST-5 and LOST-6 hold. */
 bool lost_machine_reserve_place(struct node *node);
+/* For a node that has just left this volume. The caller saves the record. */
+void lost_machine_note_move(struct node *node, int64_t volume);
 /* What becomes of a stranded node, as a sentence; ret has CONTROL_WHY_BYTES. */
 void lost_machine_describe(const struct node *node, char *ret);
 

@@ -53,7 +53,6 @@ static bool describe_long_wait(const struct node *broker, char *ret)
 	return true;
 }
 
-/* Such a broker stays down (LOST-2), and a cloud that goes on regardless deletes the other replicas of every topic. */
 static bool describe_single_replica(const struct cluster *cluster, const struct meta *meta, char *ret)
 {
 	for (uint32_t t = 0; t < meta->topics_n; t++) {
@@ -67,7 +66,7 @@ static bool describe_single_replica(const struct cluster *cluster, const struct 
 			if (!broker || !broker->process.has_local_volume)
 				continue;
 			snprintf(ret, CONTROL_WHY_BYTES,
-				 "%s would not be replaced, because it has the only replica of %.250s-%d", broker->name,
+				 "the machine of %s would be deleted with the only replica of %.250s-%d", broker->name,
 				 meta->topics[t]->name, p);
 			return true;
 		}
