@@ -11,6 +11,7 @@
 #include "control/operations/readiness.h"
 #include "control/operations/trial.h"
 #include "control/operations/machines/placement.h"
+#include "control/store/store.h"
 
 static bool is_machine_missing(const struct node *node)
 {
@@ -127,8 +128,10 @@ void lost_machine_note_move(struct node *node, int64_t volume)
 	struct replica_summary replicas = plan_summarize_replicas(monitor_metadata(node->cluster), node->id);
 
 	/* An unclean election restarts such a partition empty, and the node would then pass for filled (LOST-4). */
-	if (replicas.offline_single > replicas.left_behind)
+	if (replicas.offline_single > replicas.left_behind) {
 		node_put_kept_volume(node, json_integer(volume));
+		store_require_format(node->cluster->record, STORE_FORMAT_7);
+	}
 }
 
 void lost_machine_describe(const struct node *node, char *ret)
