@@ -55,6 +55,7 @@ src_broker_libhost_a_SOURCES += %D%/storage/create.c %D%/storage/health.c %D%/st
 	%D%/storage/expiry_time.c %D%/storage/page_cache.c %D%/cluster_time.h %D%/storage/housekeeping.c \
 	%D%/storage/housekeeping.h %D%/storage/slot_queue.h %D%/storage/recover.c %D%/storage/reap.c \
 	%D%/storage/reserve.c %D%/storage/saturation.c %D%/storage/saturation.h %D%/storage/turn.c \
+	%D%/storage/writeback.c %D%/storage/writeback.h \
 	%D%/storage/budget_rate.c %D%/storage/budget_rate.h %D%/storage/load.c
 src_broker_libhost_a_SOURCES += %D%/agent/mirror_metrics.c %D%/agent/mirror_metrics.h %D%/mirror_status.h
 src_broker_libhost_a_SOURCES += %D%/tallies.h %D%/agent/series/meter.c %D%/agent/series/meter.h \

@@ -24,6 +24,7 @@
 #define TAIL_BYTES (64U << 10)		/* a longer tail is synced in place rather than written twice */
 #define BUSY_TAIL_BYTES (24U << 10)	/* the same of a busy partition: more than one batch of the default size */
 #define ROTATE_TICKS 10			/* 5 s */
+#define ROTATE_PERMILLE 250		/* or when so full; a file that grows is written twice, first with zeros */
 #define QUICK_SYNC_US 2000
 #define SATURATED_OVERLAP_US 50000
 
@@ -84,7 +85,7 @@ void journal_enqueue(struct storage *st, uint32_t slot)
 	struct journaler *j = st->journaler;
 	struct slot *s = storage_slot(st, slot);
 
-	if (s->queued)
+	if (s->queued || turn_leave_to_writeback(st, slot))
 		return;
 	s->queued = true;
 	slot_queue_push(&j->queue, slot);
@@ -327,6 +328,18 @@ void journal_tick(struct storage *st)
 {
 	st->journaler->recycle_due = true;
 	st->journaler->rotate_due |= st->ticks % ROTATE_TICKS == 0;
+}
+
+void journal_look(struct storage *st)
+{
+	struct part_journal_use use = part_journal_get_use(st->env->table);
+
+	if (use.permille < ROTATE_PERMILLE)
+		return;
+	/* A quick volume fills the rest before the next tick. */
+	st->journaler->recycle_due = true;
+	if (use.is_other_free)
+		st->journaler->rotate_due = true;
 }
 
 bool journal_idle(const struct storage *st)

@@ -20,25 +20,38 @@
 #define GATHERED_REQUESTS 2		/* 64 KiB: a sync in place adds a tenth to a fifth to that */
 #define GATHER_PERCENT 80		/* of the time in the queue */
 #define LONG_GATHER_US 100000		/* from here on, the queue counts as long */
+#define KEPT_GATHER_US UINT64_C(10000)	/* Java sends a partition two batches in a row, within about this time */
 #define GAP_REQUESTS 4			/* 128 KiB; with less, more syncs cost what the gap would */
 #define DEFERRED_REQUESTS 12		/* 384 KiB; from BULK_BYTES on, a deferred leader would slow down producers */
 #define DEFERRED_US_MAX 3000000
 #define UNAWAITED_SHARE 3		/* of a turn, for leaders that were deferred */
+#define DEFERRING_US 600000000		/* after a queue; it would come back as soon as leaders took the journal */
 #define FOLLOWERS_US 100000		/* they may take this long, and twice this broker's own queue */
-#define NEEDED_US 5000000		/* a leader whose followers took longer is not deferred for this long */
+#define FIRST_NEEDED_US 500000		/* a leader whose followers took longer is not deferred for this long, */
+#define NEEDED_US 5000000		/* and for this long if they do it again */
+#define REPEATED_US 1000000		/* so soon afterwards */
 
 static bool is_slow(const struct saturation *s, uint64_t took_us)
 {
 	return took_us >= SLOW_US && took_us >= SLOW_FACTOR * s->quickest_us;
 }
 
-void saturation_note_append(struct saturation_waiting *w, uint64_t bytes, uint64_t now_us)
+/* A partition that gets few bytes must not queue behind those that get many. */
+static bool is_small(const struct saturation *s, uint64_t bytes)
+{
+	return bytes <= s->request_bytes / 4;
+}
+
+void saturation_note_append(struct saturation *s, struct saturation_waiting *w, uint64_t bytes, uint64_t now_us)
 {
 	if (w->bytes == 0) {
 		w->since_us = now_us;
 		w->awaited_us = 0;
+		w->is_unawaited = false;
 	}
 	w->bytes += bytes;
+	if (is_small(s, bytes))
+		s->small_bytes += bytes;
 }
 
 void saturation_note_sync(struct saturation *s, uint64_t began_us, uint64_t now_us, uint64_t bytes)
@@ -63,7 +76,9 @@ static uint32_t periods_to_change(const struct saturation *s, bool is_loaded)
 {
 	if (!s->is_saturated)
 		return SLOW_PERIODS;
-	return s->has_relapsed && is_loaded ? RELAPSED_CALM_PERIODS : CALM_PERIODS;
+	bool would_relapse = s->has_relapsed || s->was_queue_long;
+
+	return would_relapse && is_loaded ? RELAPSED_CALM_PERIODS : CALM_PERIODS;
 }
 
 static void change_state(struct saturation *s, uint64_t now_us)
@@ -71,6 +86,7 @@ static void change_state(struct saturation *s, uint64_t now_us)
 	s->is_saturated = !s->is_saturated;
 	s->contrary_periods = 0;
 	s->limited_us = 0;
+	s->was_queue_long = false;
 	if (s->is_saturated)
 		s->has_relapsed = s->left_us != 0 && now_us - s->left_us < RELAPSE_US;
 	else
@@ -91,15 +107,21 @@ static void count_limited_time(struct saturation *s, bool has_queue, uint64_t no
 		s->limited_us -= min(s->limited_us, period_us);
 }
 
-static void note_slow_period(struct saturation *s)
+static void note_slow_period(struct saturation *s, uint64_t now_us)
 {
 	/* Less than the queue, so that it ends with it; and of two periods, so that one stall does not raise it. */
 	s->gather_us = min(s->queue_us[0], s->queue_us[1]) * GATHER_PERCENT / 100;
+	if (saturation_is_queue_long(s))
+		s->was_queue_long = true;
+	s->defers_until_us = now_us + DEFERRING_US;
 }
 
 static void note_calm_period(struct saturation *s)
 {
-	s->gather_us /= 2;
+	/* With no wait at all, the journal would take every batch again, and the long queue would come back. */
+	uint64_t kept_us = s->was_queue_long ? min(s->gather_us, KEPT_GATHER_US) : 0;
+
+	s->gather_us = max(s->gather_us / 2, kept_us);
 	/* A volume may become slower for good. But a queue must not be taken for its own speed. */
 	if (s->is_saturated)
 		return;
@@ -111,13 +133,17 @@ static void note_calm_period(struct saturation *s)
 void saturation_end_period(struct saturation *s, uint64_t now_us)
 {
 	uint64_t period_us = now_us - s->period_began_us;
-	bool is_loaded = s->request_bytes > 0 && s->synced_bytes >= s->loaded_bytes_per_s * (period_us / 1000) / 1000;
+	uint64_t loaded_bytes = s->loaded_bytes_per_s * (period_us / 1000) / 1000;
+	bool is_loaded = s->request_bytes > 0 && s->synced_bytes >= loaded_bytes;
 	bool has_queue = s->slow_us >= period_us / (s->is_saturated ? 3 : 2);
 	bool is_slow_period = is_loaded && has_queue;
 
 	count_limited_time(s, has_queue, now_us);
+	s->was_loaded = is_loaded;
+	s->were_many_small = s->small_bytes >= loaded_bytes;
+	s->recent_slowest_us = max(s->period_slowest_us, s->recent_slowest_us / 4 * 3);
 	if (is_slow_period)
-		note_slow_period(s);
+		note_slow_period(s, now_us);
 	else
 		note_calm_period(s);
 	s->contrary_periods = is_slow_period == s->is_saturated ? 0 : s->contrary_periods + 1;
@@ -127,7 +153,7 @@ void saturation_end_period(struct saturation *s, uint64_t now_us)
 	s->queue_us[1] = s->queue_us[0];
 	s->queue_us[0] = 0;
 	s->period_began_us = now_us;
-	s->synced_bytes = s->slow_us = s->period_quickest_us = s->period_slowest_us = 0;
+	s->synced_bytes = s->small_bytes = s->slow_us = s->period_quickest_us = s->period_slowest_us = 0;
 }
 
 bool saturation_is_lasting(const struct saturation *s)
@@ -140,21 +166,34 @@ uint32_t saturation_tail_bytes(const struct saturation *s)
 	return s->request_bytes / 4 * 3;
 }
 
-/* A partition that gets few bytes must not queue behind those that get many. */
-static bool is_small(const struct saturation *s, const struct saturation_waiting *w)
+bool saturation_is_queue_long(const struct saturation *s)
 {
-	return w->bytes <= s->request_bytes / 4;
+	return s->is_saturated && s->gather_us >= LONG_GATHER_US;
+}
+
+bool saturation_may_defer(const struct saturation *s, const struct saturation_waiting *w, uint64_t now_us)
+{
+	if (w->bytes == 0 || now_us < w->needed_until_us)
+		return false;
+	/* If all that were deferred were synced as soon as the load fell, they would be a load themselves. */
+	if (w->is_unawaited)
+		return true;
+	bool is_near_limit = s->was_loaded && now_us < s->defers_until_us;
+
+	if (!s->is_saturated && !is_near_limit)
+		return false;
+	/* The slower follower then sets the pace. A quiet topic would pay that for no gain. */
+	return !is_small(s, w->bytes) || s->were_many_small;
 }
 
 static bool do_followers_commit(const struct saturation *s, struct saturation_waiting *w,
 				const struct saturation_leader *leader, uint64_t now_us)
 {
-	uint64_t longest_us = max(s->queue_us[0], max(s->queue_us[1], s->queue_us[2]));
+	uint64_t queue_us = max(s->queue_us[0], max(s->queue_us[1], s->queue_us[2]));
+	uint64_t longest_us = max(queue_us, max(s->period_slowest_us, s->recent_slowest_us));
 
 	/* A commit needs min_isr disks, and those of all members but min_isr - 1 (ISR-2). */
 	if (leader->in_sync <= leader->min_isr || leader->min_isr < 2)
-		return false;
-	if (is_small(s, w) || now_us < w->needed_until_us)
 		return false;
 	if (w->awaited_us == 0 || leader->high_watermark >= w->awaited_end) {
 		w->awaited_end = leader->end;
@@ -162,18 +201,25 @@ static bool do_followers_commit(const struct saturation *s, struct saturation_wa
 	}
 	if (now_us - w->awaited_us < FOLLOWERS_US + 2 * longest_us)
 		return true;
-	/* One follower with a slow disk must not set the pace, nor cost such a wait for each commit. */
-	w->needed_until_us = now_us + NEEDED_US;
+	/*
+	 * One follower with a slow disk must not set the pace, nor cost such a wait for each commit. But after a single
+	 * stall, the journal's added load would make this broker the slow follower of the others.
+	 */
+	bool is_repeated = w->needed_until_us != 0 && w->awaited_us < w->needed_until_us + REPEATED_US;
+
+	w->needed_until_us = now_us + (is_repeated ? NEEDED_US : FIRST_NEEDED_US);
 	return false;
 }
 
 bool saturation_defer(const struct saturation *s, struct saturation_waiting *w, const struct saturation_leader *leader,
 		      uint64_t now_us)
 {
-	w->is_unawaited = do_followers_commit(s, w, leader, now_us);
+	w->is_unawaited = saturation_may_defer(s, w, now_us) && do_followers_commit(s, w, leader, now_us);
 	if (!w->is_unawaited)
 		return false;
-	return w->bytes < (uint64_t)DEFERRED_REQUESTS * s->request_bytes && now_us - w->since_us < DEFERRED_US_MAX;
+	if (w->bytes >= (uint64_t)DEFERRED_REQUESTS * s->request_bytes)
+		return false;
+	return !saturation_is_queue_long(s) || now_us - w->since_us < DEFERRED_US_MAX;
 }
 
 /*
@@ -182,7 +228,7 @@ bool saturation_defer(const struct saturation *s, struct saturation_waiting *w, 
  */
 uint64_t saturation_gathers_until_us(const struct saturation *s, const struct saturation_waiting *w)
 {
-	if (is_small(s, w) || w->bytes >= (uint64_t)GATHERED_REQUESTS * s->request_bytes)
+	if (is_small(s, w->bytes) || w->bytes >= (uint64_t)GATHERED_REQUESTS * s->request_bytes)
 		return 0;
 	return w->since_us + s->gather_us;
 }
@@ -193,11 +239,13 @@ uint64_t saturation_gathers_until_us(const struct saturation *s, const struct sa
  */
 bool saturation_fills_gap(const struct saturation *s, const struct saturation_waiting *w)
 {
-	return s->gather_us >= LONG_GATHER_US && w->bytes >= (uint64_t)GAP_REQUESTS * s->request_bytes;
+	return saturation_is_queue_long(s) && w->bytes >= (uint64_t)GAP_REQUESTS * s->request_bytes;
 }
 
 bool saturation_awaits_sync(const struct saturation *s, const struct saturation_waiting *w)
 {
+	if (w->is_unawaited && !saturation_is_queue_long(s))
+		return false;
 	return s->is_saturated && w->bytes > saturation_tail_bytes(s);
 }
 
@@ -234,7 +282,7 @@ struct saturation_turn saturation_open_turn(const struct saturation *s, uint32_t
 
 bool saturation_admit(struct saturation *s, struct saturation_turn *turn, const struct saturation_waiting *w)
 {
-	if (is_small(s, w))
+	if (is_small(s, w->bytes) && !w->is_unawaited)
 		return true;
 	if (w->is_held || turn->syncs == 0 || turn->bytes == 0)
 		return false;
@@ -254,7 +302,7 @@ bool saturation_admit(struct saturation *s, struct saturation_turn *turn, const 
 /* Small appends are admitted at any time. If each began the turn anew, a steady flow of them would never let it end. */
 bool saturation_joins_turn(const struct saturation *s, const struct saturation_waiting *w)
 {
-	return !is_small(s, w);
+	return !is_small(s, w->bytes);
 }
 
 void saturation_begin_sync(struct saturation *s, uint64_t now_us)

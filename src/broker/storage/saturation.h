@@ -6,11 +6,12 @@
  * and partitions wait for a turn: a round that syncs some of them in place together, when the last one has ended.
  * They gather batches meanwhile, and only single batches are written twice.
  * A leader whose followers have enough disks for a commit takes no turn: its log is synced later, in large pieces.
+ * That rule alone begins with the first slow period and outlasts the others, since it often makes enough room.
  *
  *                     two slow periods in a row
  *         has room  ----------------------------->  saturated
  *                   <-----------------------------
- *                     four calm periods in a row; a minute of them after a relapse, while the load lasts
+ *                     four calm periods in a row; after a relapse or a long queue, a minute while the load lasts
  *
  * The rules regulate themselves. Where the volume can afford the journal, turns come soon, partitions have one batch
  * each, and those take the journal. The longer the queue, the more of them have several, and are written once.
@@ -35,6 +36,7 @@ struct saturation {			/* all zero but the first two: the volume has room */
 	uint32_t contrary_periods;	/* in a row that speak for the other state */
 	uint64_t left_us;		/* when it last ceased to be saturated; 0: never */
 	bool has_relapsed;		/* it became saturated again soon after that */
+	bool was_queue_long;		/* since it became saturated */
 	uint64_t limited_us;		/* periods with a queue less the others, since it became saturated */
 	uint64_t quickest_us;		/* of the recent syncs; 0: not known */
 	uint64_t period_began_us;
@@ -45,6 +47,10 @@ struct saturation {			/* all zero but the first two: the volume has room */
 	uint32_t syncs;			/* in place, that rounds have begun and that have not ended */
 	uint64_t turn_began_us, turn_ended_us;	/* of the last round that had some */
 	uint64_t queue_us[3];		/* the longest wait for a turn, in this period and in the two before */
+	uint64_t small_bytes;		/* of small appends in this period */
+	bool was_loaded, were_many_small;	/* in the last one */
+	uint64_t recent_slowest_us;	/* period_slowest_us of the last few */
+	uint64_t defers_until_us;	/* leaders may be deferred until then, although the volume has room */
 	uint64_t gather_us;		/* a partition with few batches waits this long for more */
 };
 
@@ -69,21 +75,25 @@ struct saturation_turn {		/* what a round may still take */
 	uint64_t now_us;
 };
 
-void saturation_note_append(struct saturation_waiting *w, uint64_t bytes, uint64_t now_us);
+void saturation_note_append(struct saturation *s, struct saturation_waiting *w, uint64_t bytes, uint64_t now_us);
 /* A sync that appends waited for has ended. */
 void saturation_note_sync(struct saturation *s, uint64_t began_us, uint64_t now_us, uint64_t bytes);
 /* About twice a second. */
 void saturation_end_period(struct saturation *s, uint64_t now_us);
 /* It has been saturated for so long that an operator should know. */
 bool saturation_is_lasting(const struct saturation *s);
+/* Deferred leaders then take turns too, in larger pieces than those of writeback.h. */
+bool saturation_is_queue_long(const struct saturation *s);
+/* Whether a leader with durability=quorum leaves the commit to its followers' disks for now. */
+bool saturation_defer(const struct saturation *s, struct saturation_waiting *w, const struct saturation_leader *leader,
+		      uint64_t now_us);
+/* False: it does not, whatever its followers do. */
+bool saturation_may_defer(const struct saturation *s, const struct saturation_waiting *w, uint64_t now_us);
 
 /* The rest is for a saturated volume. */
 
 /* The longest tail that the journal takes. */
 uint32_t saturation_tail_bytes(const struct saturation *s);
-/* Whether a leader with durability=quorum leaves the commit to its followers' disks for now. */
-bool saturation_defer(const struct saturation *s, struct saturation_waiting *w, const struct saturation_leader *leader,
-		      uint64_t now_us);
 /* Until then a partition with few batches waits for more; 0: it has enough. */
 uint64_t saturation_gathers_until_us(const struct saturation *s, const struct saturation_waiting *w);
 /* Whether a partition that is held takes the turn after all, if no other is ready for it. */

@@ -8,6 +8,7 @@
 #include "broker/storage/housekeeping.h"
 #include "broker/storage/saturation.h"
 #include "broker/storage/slot_queue.h"
+#include "broker/storage/writeback.h"
 #include "meta/image.h"
 
 #define RETENTION_REST_US 400		/* between two looks at all segments, for each: some 20 times what it takes */
@@ -220,10 +221,12 @@ struct storage {
 	struct directory_check directory_check;
 	uint32_t *active;		/* slots */
 	uint32_t active_n, active_cap;
+	uint32_t first_active;		/* where the next look begins */
 	struct backlog backlog;
 	struct saturation saturation;
+	struct writeback writeback;
 	struct load_watch load;
-	struct job *written_back;	/* a list of those of a turn that wait for the others, */
+	struct job *written_back;	/* a list of those of a turn or a look that wait for the others, */
 	uint32_t writing_back;		/* of which there are so many */
 	uint32_t evictions_pending;	/* of pages */
 	uint32_t unhurried_syncs;	/* in flight */
@@ -319,12 +322,16 @@ void journal_enqueue(struct storage *st, uint32_t slot);
 /* At the end of each turn. True: another round can follow at once. */
 bool journal_run_round(struct storage *st);
 void journal_tick(struct storage *st);
+/* At each look at the active slots. */
+void journal_look(struct storage *st);
 bool journal_idle(const struct storage *st);
 /* When everything is synced in place: empties the files. */
 void journal_stop(struct storage *st);
 
 /* At each tick. */
 void turn_judge_volume(struct storage *st);
+/* Whether a leader leaves the commit to its followers. Ask at each append and each look. */
+bool turn_leave_to_writeback(struct storage *st, uint32_t slot);
 /* What a round on a saturated volume may take of the queue. A pause that is not 0 says when it may take more. */
 struct saturation_turn turn_open(struct storage *st, const struct slot_queue *queue, uint64_t *ret_pause_us);
 

@@ -6,9 +6,12 @@
  * after some seconds. At most one job a partition is in flight, for many partitions at once; the next one takes
  * everything that was appended meanwhile.
  *
+ * What the journal has taken, and what a leader has left to its followers, is synced at an even pace (writeback.h).
+ *
  * Slots that were appended to lately are active: their unsynced bytes are counted (backlog.c), and blocks are reserved
  * ahead of them (reserve.c).
  */
+#include "base/assert.h"
 #include "base/mem.h"
 #include "base/minmax.h"
 #include "base/vector.h"
@@ -22,11 +25,9 @@
 #define BUSY_LOOKS 200			/* or up to 20 s where many partitions are active, */
 #define OVERDUE_LOOKS 250		/* and after 25 s whatever the budget or the state of the journal */
 #define SYNCS_A_LOOK 8			/* that nobody waits for: a burst of them would delay those that count */
-#define JOURNALED_MAX (256U << 10)	/* of a partition; the journal's syncs would wait for a larger writeback */
 #define BUSY_BYTES (48U << 10)		/* appended between two looks; see journal.c */
-#define URGENT_SYNCS_A_LOOK 128
 
-enum urgency { SYNC_AT_ONCE, SYNC_MAY_WAIT, SYNC_IN_TURN };
+enum urgency { SYNC_AT_ONCE, SYNC_MAY_WAIT, SYNC_IN_TURN, SYNC_WRITEBACK };
 
 struct job {				/* one partition's sync in flight */
 	struct storage *st;
@@ -40,6 +41,7 @@ struct job {				/* one partition's sync in flight */
 	uint64_t began_us;
 	bool bulk;
 	bool has_turn;			/* counted in saturation.syncs */
+	bool is_writeback;
 	bool unhurried;			/* counted in storage.unhurried_syncs */
 	bool telling;			/* done, but the partition is locked: told when its holder rings */
 };
@@ -96,9 +98,11 @@ static void account(struct storage *st, uint32_t slot)
 	s->high_watermark = (uint64_t)v.high_watermark;
 	s->look_bytes += more;
 	if (more > 0)
-		saturation_note_append(&s->waiting, more, st->env->clock->mono_us(st->env->clock));
+		saturation_note_append(&st->saturation, &s->waiting, more, st->env->clock->mono_us(st->env->clock));
 	if (!s->is_background)
 		st->load.producer_bytes += more;
+	if (!s->is_lazy)
+		writeback_note_append(&st->writeback, more);
 	backlog_add(st, s, more);
 	if (more > 0 || s->unsynced > 0)
 		sync_activate(st, slot);
@@ -204,10 +208,12 @@ static void note_end(const struct job *j)
 		backlog_end_bulk_sync(st, bytes);
 	if (j->has_turn)
 		saturation_end_sync(&st->saturation, now_us);
-	/* An unhurried sync has waited for a thread, which says nothing about the volume. */
-	if (!j->unhurried && j->err == OK)
+	/* Such a sync has waited for a thread or for other files, which says nothing about what producers wait for. */
+	if (j->unhurried || j->is_writeback)
+		return;
+	if (j->err == OK)
 		saturation_note_sync(&st->saturation, j->began_us, now_us, bytes);
-	if (!j->unhurried && !storage_slot(st, j->slot)->is_background)
+	if (!storage_slot(st, j->slot)->is_background)
 		load_note_sync(st, now_us - j->began_us);
 }
 
@@ -275,15 +281,17 @@ static void on_written_back(struct disk_op *op, int err)
 }
 
 /*
- * The files of a turn are all written before any is synced. Otherwise each that is ready begins a commit of the file
- * system's journal, and on ext4 each commit has a block for every file that was appended to since the last.
+ * The files of a turn or of a look are all written before any is synced. Otherwise each that is ready begins a commit
+ * of the file system's journal, and on ext4 each commit has a block for every file that was appended to since the last.
  */
-static void write_back(struct job *j)
+static void write_back(struct job *j, enum urgency urgency)
 {
 	struct storage *st = j->st;
 
-	j->has_turn = true;
-	saturation_begin_sync(&st->saturation, j->began_us);
+	j->has_turn = urgency == SYNC_IN_TURN;
+	j->is_writeback = urgency == SYNC_WRITEBACK;
+	if (j->has_turn)
+		saturation_begin_sync(&st->saturation, j->began_us);
 	st->writing_back++;
 	j->ops[0] = (struct disk_op){ .what = DISK_WRITE_BACK, .file = j->sync.file[0], .buf = j,
 				      .done = on_written_back, .lane = j->lane };
@@ -332,6 +340,8 @@ static void begin_sync(struct storage *st, uint32_t slot, enum urgency urgency)
 	}
 	s->job = j;
 	s->covered = s->unsynced;
+	if (!s->is_lazy && urgency != SYNC_WRITEBACK)
+		writeback_note_sync(&st->writeback, s->covered);
 	j->pending = j->sync.n_files + j->sync.dir;
 	j->bulk = s->covered >= BULK_BYTES && j->pending > 0;
 	if (j->bulk)
@@ -339,8 +349,8 @@ static void begin_sync(struct storage *st, uint32_t slot, enum urgency urgency)
 	j->lane = choose_lane(j, urgency == SYNC_MAY_WAIT);
 	if (j->pending == 0)	/* synced by a process that died before it told */
 		sync_finish(j);
-	else if (urgency == SYNC_IN_TURN && j->sync.n_files > 0)
-		write_back(j);
+	else if ((urgency == SYNC_IN_TURN || urgency == SYNC_WRITEBACK) && j->sync.n_files > 0)
+		write_back(j, urgency);
 	else
 		submit_syncs(j);
 }
@@ -402,9 +412,11 @@ static bool keep_size(struct storage *st, uint32_t slot)
 	return false;
 }
 
-static bool can_sync_wait(const struct storage *st, const struct slot *s)
+static enum urgency choose_urgency(const struct storage *st, const struct slot *s)
 {
-	return !st->draining && !backlog_needs_sync(st, s) && !part_journal_is_short(st->env->table);
+	if (st->draining || backlog_needs_sync(st, s))
+		return SYNC_AT_ONCE;
+	return s->is_lazy ? SYNC_MAY_WAIT : SYNC_WRITEBACK;
 }
 
 /* For a slot with unsynced bytes and no job. */
@@ -420,9 +432,13 @@ static bool is_sync_due(struct storage *st, uint32_t slot, bool lazy)
 		return true;
 	if (s->queued && saturation_awaits_sync(&st->saturation, &s->waiting))
 		return false;
-	bool wanted = lazy ? old : s->unsynced >= JOURNALED_MAX;
+	bool holds_journal = part_journal_waits_for(st->env->table, slot);
 
-	if (st->sync_budget == 0 || !(wanted || part_journal_waits_for(st->env->table, slot)))
+	if ((!lazy || holds_journal) && writeback_admit(&st->writeback, s->unsynced, holds_journal))
+		return true;
+	bool is_journaled = !lazy && !s->waiting.is_unawaited;
+
+	if (is_journaled || !old || st->sync_budget == 0)
 		return false;
 	st->sync_budget--;
 	return true;
@@ -453,7 +469,7 @@ static bool look_at_active(struct storage *st, uint32_t slot)
 	bool lazy = conf.durability == PART_REPLICATED;
 
 	if (s->job ? s->job->telling : s->unsynced > 0 && is_sync_due(st, slot, lazy))
-		begin_sync(st, slot, can_sync_wait(st, s) ? SYNC_MAY_WAIT : SYNC_AT_ONCE);
+		begin_sync(st, slot, choose_urgency(st, s));
 	else if (!lazy && !s->job && s->unsynced > 0)	/* a sync may have had to be put off */
 		journal_enqueue(st, slot);
 	return !kept || !is_reserve_adjusted || s->unsynced > 0 || s->job || pos != s->pos || seg != s->seg ||
@@ -466,26 +482,42 @@ void sync_take_notes(struct storage *st)
 		storage_look(st, slot);
 }
 
+/* It begins behind the last slot that got a sync, or the same slots would be left out at each look. */
+static void look_at_each_active(struct storage *st)
+{
+	uint32_t count = st->active_n, first = st->first_active, kept = 0;
+
+	for (uint32_t step = 0; step < count; step++) {
+		uint32_t i = (first + step) % count;
+		bool had_job = storage_slot(st, st->active[i])->job != NULL;
+		bool stays = look_at_active(st, st->active[i]);
+		struct slot *s = storage_slot(st, st->active[i]);
+
+		s->active = stays;
+		if (s->job && !had_job)
+			st->first_active = i + 1;
+	}
+	must(st->active_n == count);
+	for (uint32_t i = 0; i < count; i++)
+		if (storage_slot(st, st->active[i])->active)
+			st->active[kept++] = st->active[i];
+	st->active_n = kept;
+}
+
 static void look(struct loop_timer *timer)
 {
 	struct storage *st = timer->user;
-	uint32_t n = 0;
 
 	part_files_trim(st->env->table);
 	if (!saturation_is_turn_running(&st->saturation, st->env->clock->mono_us(st->env->clock)))
 		sync_written_back(st);
 	sync_take_notes(st);
-	st->sync_budget = (part_journal_is_short(st->env->table) ? URGENT_SYNCS_A_LOOK : SYNCS_A_LOOK) +
-			  st->active_n / BUSY_LOOKS;
-	for (uint32_t i = 0; i < st->active_n; i++) {
-		uint32_t slot = st->active[i];
+	struct part_journal_use journal = part_journal_get_use(st->env->table);
 
-		if (look_at_active(st, slot))
-			st->active[n++] = slot;
-		else
-			storage_slot(st, slot)->active = false;
-	}
-	st->active_n = n;
+	writeback_begin_look(&st->writeback, st->active_n, journal.closed_replicas, journal.permille);
+	st->sync_budget = SYNCS_A_LOOK + st->active_n / BUSY_LOOKS;
+	look_at_each_active(st);
+	journal_look(st);
 	reserve_submit(st);
 	st->env->loop->calls->timer_set(st->env->loop, &st->look, ACTIVE_US);
 }

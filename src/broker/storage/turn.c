@@ -20,8 +20,8 @@ void turn_judge_volume(struct storage *st)
 	atomic_store(bell_word(st->env->bells, BELL_SATURATION), state);
 }
 
-/* Only a guess at what the high watermark waits for. If it is wrong, that stands still, and the slot gets its turn. */
-static bool is_deferred(struct storage *st, uint32_t slot, uint64_t now_us)
+/* False: it is no leader whose followers could commit without it. */
+static bool describe_leader(struct storage *st, uint32_t slot, struct saturation_leader *ret)
 {
 	struct slot *s = storage_slot(st, slot);
 	struct image_topic topic;
@@ -36,14 +36,32 @@ static bool is_deferred(struct storage *st, uint32_t slot, uint64_t now_us)
 	if (!image_part(st->im, &topic, key.partition, &part) ||
 	    part_view(st->env->table, slot, &key.topic_id, key.partition, &v) != OK)
 		return false;
-	struct saturation_leader leader = {
+	*ret = (struct saturation_leader){
 		.in_sync = part.isr_n,
 		.min_isr = image_min_isr(&topic, &part),
 		.high_watermark = v.high_watermark,
 		.end = v.end,
 	};
+	return true;
+}
 
-	return saturation_defer(&st->saturation, &s->waiting, &leader, now_us);
+/* Only a guess at what the high watermark waits for. If it is wrong, that stands still, and the slot gets its turn. */
+static bool is_deferred(struct storage *st, uint32_t slot, uint64_t now_us)
+{
+	struct saturation_waiting *w = &storage_slot(st, slot)->waiting;
+	struct saturation_leader leader;
+
+	if (saturation_may_defer(&st->saturation, w, now_us) && describe_leader(st, slot, &leader))
+		return saturation_defer(&st->saturation, w, &leader, now_us);
+	w->is_unawaited = false;
+	return false;
+}
+
+bool turn_leave_to_writeback(struct storage *st, uint32_t slot)
+{
+	if (st->draining || storage_slot(st, slot)->waiting.bytes == 0)
+		return false;
+	return is_deferred(st, slot, read_clock(st)) && !saturation_is_queue_long(&st->saturation);
 }
 
 struct ready {				/* the slots that are not held */
@@ -83,7 +101,6 @@ struct saturation_turn turn_open(struct storage *st, const struct slot_queue *qu
 		uint64_t until_us = saturation_gathers_until_us(saturation, &s->waiting);
 
 		s->waiting.is_held = true;
-		s->waiting.is_unawaited = false;
 		if (is_deferred(st, slot, now_us))
 			continue;
 		if (now_us < until_us) {

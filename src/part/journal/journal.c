@@ -13,6 +13,7 @@
 
 #define ROUND_BYTES (1U << 20)		/* one write: io/disk.h */
 #define GROWTH_BLOCKS_MAX 128U
+#define SHRINK_SHARE 16			/* at most, by a reset: rounds cost twice their bytes while a file grows back */
 #define OVERLAP_BYTES (64U << 10)	/* of unfinished rounds; see part_journal_may_begin() */
 
 static struct journal_slot *slot_of(struct part_journal *j, uint32_t slot)
@@ -302,7 +303,9 @@ static bool plan_reset(struct part_table *t, unsigned which, struct journal_rese
 	if (f->released < f->replicas.n)
 		return false;
 	f->nonce = rng_next(&j->rng);
-	f->size = f->size < 2 * f->used ? f->size : 2 * f->used / DISK_BLOCK * DISK_BLOCK;
+	uint32_t wanted = max(2 * f->used, f->size - f->size / SHRINK_SHARE);
+
+	f->size = min(f->size, wanted / DISK_BLOCK * DISK_BLOCK);
 	*ret = (struct journal_reset){ .which = which, .nonce = f->nonce, .keep_bytes = f->size };
 	return true;
 }
@@ -392,12 +395,19 @@ bool part_journal_waits_for(struct part_table *t, uint32_t slot)
 	return false;
 }
 
-bool part_journal_is_short(struct part_table *t)
+struct part_journal_use part_journal_get_use(struct part_table *t)
 {
-	struct part_journal *j = t->journal;
-	const struct journal_file *f = &j->files[j->current];
+	const struct part_journal *j = t->journal;
+	uint64_t used = j->files[j->current].used;
+	struct part_journal_use use = {
+		.permille = (uint32_t)(used * 1000 / j->conf.file_bytes),
+		.is_other_free = j->files[!j->current].writable,
+	};
 
-	return !j->files[!j->current].writable && (!f->writable || f->used > j->conf.file_bytes / 2);
+	for (unsigned which = 0; which < LOG_JOURNAL_FILES; which++)
+		if (!j->files[which].writable)
+			use.closed_replicas += j->files[which].replicas.n;
+	return use;
 }
 
 void part_journal_release(struct part_table *t)

@@ -72,7 +72,13 @@ struct log_syncs *part_journal_write_reset(struct part_table *t);
 void part_journal_end_reset(struct part_table *t);
 /* A closed file waits until this partition is synced in place. */
 bool part_journal_waits_for(struct part_table *t, uint32_t slot);
-/* There will be no room soon unless the partitions that a file waits for are synced. */
-bool part_journal_is_short(struct part_table *t);
+
+struct part_journal_use {
+	uint32_t closed_replicas;	/* that closed files name */
+	uint32_t permille;		/* of the current file that is written */
+	bool is_other_free;
+};
+
+struct part_journal_use part_journal_get_use(struct part_table *t);
 
 #endif

@@ -42,7 +42,7 @@ static struct saturation_waiting append(uint64_t bytes)
 {
 	struct saturation_waiting w = { 0 };
 
-	saturation_note_append(&w, bytes, now_us);
+	saturation_note_append(&s, &w, bytes, now_us);
 	return w;
 }
 
@@ -229,6 +229,7 @@ Test(saturation, a_leader_is_deferred_only_if_a_commit_can_do_without_its_disk)
 		{ 1, 2, false },
 	};
 
+	saturate();
 	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
 		struct saturation_leader leader = { cases[i].in_sync, cases[i].min_isr, 0, 10 };
 		struct saturation_waiting w = append(BATCH_BYTES), small = append(100);
@@ -240,6 +241,7 @@ Test(saturation, a_leader_is_deferred_only_if_a_commit_can_do_without_its_disk)
 
 Test(saturation, a_leader_takes_its_turns_when_the_high_watermark_stands_still)
 {
+	s.is_saturated = true;
 	struct saturation_leader leader = { 3, 2, 0, 10 };
 	struct saturation_waiting w = append(BATCH_BYTES);
 
@@ -254,6 +256,8 @@ Test(saturation, a_leader_takes_its_turns_when_the_high_watermark_stands_still)
 
 Test(saturation, a_deferred_leader_is_synced_in_the_end_with_a_share_of_the_turns)
 {
+	s.is_saturated = true;
+	s.gather_us = 400 * MS;
 	struct saturation_leader leader = { 3, 2, 10, 10 };
 	struct saturation_waiting old = append(BATCH_BYTES), large = append(400 << 10);
 	struct saturation_turn turn = open_full_turn();
@@ -263,4 +267,75 @@ Test(saturation, a_deferred_leader_is_synced_in_the_end_with_a_share_of_the_turn
 	cr_assert_not(saturation_defer(&s, &large, &leader, MS));
 	cr_assert_eq(count_admitted(&turn, large), 4);
 	cr_assert_eq(count_admitted(&turn, append(2 * BATCH_BYTES)), SATURATION_TURN_SYNCS - 4);
+}
+
+static bool is_deferred(uint64_t bytes)
+{
+	struct saturation_waiting w = append(bytes);
+
+	return saturation_defer(&s, &w, &(struct saturation_leader){ 3, 2, 0, 10 }, now_us);
+}
+
+Test(saturation, leaders_are_deferred_from_the_first_queue_on_and_only_under_load)
+{
+	run(10, MS, FULL_RATE);
+	cr_assert_not(is_deferred(BATCH_BYTES), "the volume has always had room");
+	cr_assert_not(run(1, 50 * MS, FULL_RATE));
+	cr_assert(is_deferred(BATCH_BYTES));
+	run(1, MS, 0);
+	cr_assert_not(is_deferred(BATCH_BYTES), "a single record on an idle cluster");
+	run(1000, MS, FULL_RATE);
+	cr_assert(is_deferred(BATCH_BYTES));
+	run(200, MS, FULL_RATE);
+	cr_assert_not(is_deferred(BATCH_BYTES), "ten minutes have passed");
+}
+
+Test(saturation, small_appends_are_deferred_only_where_they_are_the_load)
+{
+	saturate();
+	cr_assert_not(is_deferred(1000));
+	for (int i = 0; i < 5000; i++)
+		append(1000);
+	run(1, MS, FULL_RATE);
+	cr_assert(is_deferred(1000));
+}
+
+/* The high watermark stands still. Returns for how long the leader is then not deferred. */
+static uint64_t miss_commit(struct saturation_waiting *w)
+{
+	const struct saturation_leader leader = { 3, 2, 0, 10 };
+
+	w->bytes = 0;
+	saturation_note_append(&s, w, BATCH_BYTES, now_us);
+	while (saturation_defer(&s, w, &leader, now_us))
+		now_us += MS;
+	uint64_t began_us = now_us;
+
+	while (!saturation_may_defer(&s, w, now_us))
+		now_us += MS;
+	return now_us - began_us;
+}
+
+Test(saturation, a_single_stall_of_a_follower_is_forgotten_sooner_than_a_slow_disk)
+{
+	struct saturation_waiting w = { 0 };
+
+	saturate();
+	cr_assert_eq(miss_commit(&w), 500 * MS);
+	cr_assert_eq(miss_commit(&w), 5000 * MS);
+	cr_assert_eq(miss_commit(&w), 5000 * MS);
+	now_us += 10000 * MS;
+	cr_assert_eq(miss_commit(&w), 500 * MS);
+}
+
+Test(saturation, after_a_long_queue_pairs_of_batches_are_gathered_while_the_load_lasts)
+{
+	saturate();
+	struct saturation_waiting one = append(BATCH_BYTES);
+
+	queue_for(500 * MS);
+	queue_for(500 * MS);
+	cr_assert(run(100, MS, FULL_RATE));
+	cr_assert_eq(saturation_gathers_until_us(&s, &one), one.since_us + 10 * MS);
+	cr_assert_not(run(1, MS, 0));
 }
