@@ -44,11 +44,12 @@ class KafkaTools:
                         r"Avg latency: (?P<mean_ms>[\d.]+) ms\s+Percentiles: 50th = \d+, 99th = (?P<p99_ms>\d+)")
 
     def produce(self, bootstrap: str, topic: str, rate: int, warmup_records: int, records: int,
-                batch_bytes: int | None = None, payload_file: str | None = None) -> Figures:
+                batch_bytes: int | None = None, payload_file: str | None = None, has_keys: bool = False) -> Figures:
         """rate: records a second; -1 for as many as possible. The figures leave out the warm-up. Without a file of
         payloads, one a line, the tool draws a random number for each byte."""
         options = ["--command-property", f"batch.size={batch_bytes}"] if batch_bytes else []
         options += ["--payload-file", payload_file] if payload_file else ["--record-size", str(RECORD_BYTES)]
+        options += ["--key-distribution", "random", "--record-key-range", "1000000"] if has_keys else []
         return self.run(["org.apache.kafka.tools.ProducerPerformance", "--bootstrap-server", bootstrap, "--topic",
                          topic, "--num-records", str(warmup_records + records), "--warmup-records",
                          str(warmup_records), "--throughput", str(rate), *options],

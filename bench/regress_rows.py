@@ -120,6 +120,11 @@ class Rows:
             figures = self.tools.produce(system.bootstrap, TOPIC, 10_000, 60_000, 40_000)
         return {key: figures[key] for key in ("p99_ms", "p999_ms")}
 
+    def keyed(self, build: str) -> Figures:
+        with self.cluster(build, 200) as system:
+            figures = self.tools.produce(system.bootstrap, TOPIC, 5000, 25_000, 30_000, has_keys=True)
+        return {"p99_ms": figures["p99_ms"]}
+
     def saturated(self, build: str) -> Figures:
         with self.cluster(build, 12) as system:
             return {"mb_per_s": self.tools.produce(system.bootstrap, TOPIC, -1, 100_000, 150_000)["mb_per_s"]}
@@ -235,6 +240,7 @@ class Rows:
 CLIENT_ROWS: dict[str, tuple[str, Callable[[Rows, str], Figures]]] = {
     "end-to-end": ("one record at a time, end to end", Rows.end_to_end),
     "steady": ("Java, 10,000 records/s, 100 partitions", Rows.steady),
+    "keyed": ("Java, 5,000 records/s with keys, 200 partitions", Rows.keyed),
     "saturated": ("Java, saturated, 12 partitions", Rows.saturated),
     "librdkafka-100": ("librdkafka, 100 partitions", lambda rows, build: rows.librdkafka(build, 100)),
     "librdkafka-1000": ("librdkafka, 1,000 partitions", lambda rows, build: rows.librdkafka(build, 1000)),
