@@ -108,6 +108,7 @@ static int open_destination(struct runner *r)
 static int open_channel(struct runner *r)
 {
 	struct channel *ch = &r->ch;
+	bool must_reload = false;
 
 	/* The last delivery's files have the old columns. */
 	files_drop(&ch->files);
@@ -116,9 +117,11 @@ static int open_channel(struct runner *r)
 	if (err == OK)
 		err = ch->destination->calls->bind(ch);
 	if (err == OK)
-		err = takeover_check(ch);
+		err = takeover_check(ch, &must_reload);
 	if (err != OK)
 		return err;
+	if (must_reload)
+		return E_CONFLICT;
 	status_clear(ch, CONCERN_START);
 	status_clear(ch, CONCERN_DESTINATION);
 	status_clear(ch, CONCERN_COMMIT);

@@ -187,8 +187,11 @@ void undone_give_up(struct progress *progress);
 void takeover_init(struct channel *ch);
 /* A new object for the status, with which the control plane can give the channel a login for the sink's group. */
 json_t *takeover_format_unreadable_sink(const struct channel *ch);
-/* OK: ch->base has all of the topic's records that others have added, or `awaits_history` is set. */
-int takeover_check(struct channel *ch);
+/*
+ * OK: ch->base has all of the topic's records that others have added, or `awaits_history` is set, or one other writer
+ * is dealt with and the table must be loaded again to find the next.
+ */
+int takeover_check(struct channel *ch, bool *ret_must_reload);
 
 /* ---- resume/start.c ---- */
 

@@ -7,6 +7,7 @@
  * The group's note says of which generation's log the restore point is a part. A second restore often goes back to a
  * point from before the first, so the progress has the earlier logs: [{ generation, ends: [[shared, delivered]] }].
  */
+#include "base/assert.h"
 #include "base/minmax.h"
 #include "base/mutant.h"
 #include "base/strings.h"
@@ -53,6 +54,7 @@ static void part_at(const struct facts *facts, size_t partition, struct plan_ran
 	struct position position = progress_get_position(&facts->ch->next, partition);
 	enum evidence evidence = get_evidence(facts->ch, partition);
 
+	must(!range->is_kept && range->undone == 0);
 	range->shared = shared;
 	/* Under the same id, the channel may have read on in the restored log before it has seen the marks. */
 	if (!facts->has_new_id && !evidence_has_diverged(evidence)) {
@@ -75,6 +77,7 @@ static void part_from_earlier_log(const struct facts *facts, size_t partition, s
 	struct plan_range *range = &plan->ranges[partition];
 	int64_t high = mark.end;
 
+	must(mark.end >= 0 && facts->earlier_ends);
 	part_at(facts, partition, range, min(mark.shared, get_end(facts->earlier_ends, partition, SHARED_END)));
 	if (mark.end <= range->shared)
 		return;

@@ -39,7 +39,7 @@ static void make_token(const struct channel *ch, char ret[RESUME_TOKEN_BYTES])
 	char topic_id[UUID_TEXT + 1];
 
 	uuid_text(&ch->topic.id, topic_id);
-	/* A rollback brings a progress back, and must not bring its answer back. */
+	/* Without the last commit's number, a rollback of the table would make an earlier choice valid again. */
 	if (ch->last_number > ch->base.number)
 		(void)snprintf(ret, RESUME_TOKEN_BYTES, "%s-%s-%lld", ch->base.delivery, topic_id,
 			       (long long)ch->last_number);
@@ -178,9 +178,9 @@ static int continue_in_log(struct channel *ch, const struct group_view *group, c
 	if (err == OK && !keep_all_positions(ch, &plan))
 		err = plan_ask(ch, &plan, token);
 	if (err == OK)
-		err = follow_plan(ch, &plan);
+		err = plan.must_suspend ? suspend(ch, findings) : follow_plan(ch, &plan);
 	plan_release(&plan);
-	return err == E_BAD ? suspend(ch, findings) : err;
+	return err;
 }
 
 /* A decision is made once, for all partitions. */

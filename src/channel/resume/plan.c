@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "base/minmax.h"
 #include "base/mutant.h"
 #include "base/strings.h"
@@ -92,6 +93,7 @@ static void choose_offset(const struct channel_settings *settings, const struct 
 {
 	bool may_skip = settings->allows_gaps || settings->resume_from == SOURCE_LATEST || plan->is_new_start;
 
+	must(!range->is_kept && range->start <= range->end);
 	range->chosen = position_at(clamp(offset, range->start, range->end), range->epoch);
 	if (range->chosen.next <= range->low.next && !settings->allows_duplicates && !mutant(TRUSTS_EARLY_ANSWER))
 		range->chosen = range->low;
@@ -100,7 +102,7 @@ static void choose_offset(const struct channel_settings *settings, const struct 
 }
 
 /* The operator's position in each partition, or SOURCE_NO_OFFSET. */
-static int find_given_offsets(struct channel *ch, const struct plan *plan, int64_t *ret)
+static int find_given_offsets(struct channel *ch, struct plan *plan, int64_t *ret)
 {
 	const struct channel_settings *settings = ch->settings;
 	struct offset_query *found = NULL;
@@ -122,10 +124,10 @@ static int find_given_offsets(struct channel *ch, const struct plan *plan, int64
 		return err;
 	/* A partition or an offset that the topic lacks is a typing error, which would skip all records. */
 	if (!channel_parse_offsets(str_of(settings->resume_offsets), ret, plan->n))
-		return E_BAD;
+		plan->must_suspend = true;
 	for (size_t i = 0; i < plan->n; i++)
 		if (ret[i] > plan->ranges[i].end)
-			return E_BAD;
+			plan->must_suspend = true;
 	return OK;
 }
 
@@ -145,21 +147,26 @@ static bool repeats_all_unknown(const struct plan *plan)
 
 /*
  * A position before all records may be only another way to say "from the start", which doubles them. It is right if the
- * log begins after the destination has got its last record. E_BAD: the log begins earlier.
+ * log begins after the destination has got its last record.
  */
-static int check_log_is_newer(struct channel *ch, const struct plan *plan)
+static int require_newer_log(struct channel *ch, struct plan *plan)
 {
 	struct offset_query *newer = NULL;
-	int err = plan->written_ms > 0 ? list_offsets(ch, plan->written_ms, plan->n, &newer) : E_BAD;
+
+	if (plan->written_ms <= 0) {
+		plan->must_suspend = true;
+		return OK;
+	}
+	int err = list_offsets(ch, plan->written_ms, plan->n, &newer);
 
 	for (size_t i = 0; err == OK && i < plan->n; i++)
 		if (count_unknown(&plan->ranges[i]) > 0 && newer[i].offset != plan->ranges[i].start)
-			err = E_BAD;
+			plan->must_suspend = true;
 	mem_free(newer);
 	return err;
 }
 
-/* E_BAD: the answer does not decide the plan. */
+/* Sets must_suspend if the answer does not decide the plan. */
 static int choose_positions(struct channel *ch, struct plan *plan)
 {
 	const struct channel_settings *settings = ch->settings;
@@ -172,7 +179,7 @@ static int choose_positions(struct channel *ch, struct plan *plan)
 		if (given[i] != SOURCE_NO_OFFSET && !range->is_kept)
 			choose_offset(settings, plan, range, given[i]);
 		else if (!choose_by_facts(settings, plan, range))
-			err = E_BAD;
+			plan->must_suspend = true;
 	}
 	mem_free(given);
 	if (err != OK || settings->allows_duplicates || mutant(GUESSES_EARLIEST))
@@ -180,12 +187,15 @@ static int choose_positions(struct channel *ch, struct plan *plan)
 	/* The operator may want rows back that the plan counts as delivered, and has to say that those may double. */
 	for (size_t i = 0; plan->assumes_high && i < plan->n; i++)
 		if (plan->ranges[i].chosen.next < plan->ranges[i].high.next)
-			return E_BAD;
-	return repeats_all_unknown(plan) ? check_log_is_newer(ch, plan) : OK;
+			plan->must_suspend = true;
+	if (plan->must_suspend || !repeats_all_unknown(plan))
+		return OK;
+	return require_newer_log(ch, plan);
 }
 
 void plan_apply(struct channel *ch, const struct plan *plan)
 {
+	must(!plan->must_suspend);
 	vector_resize(ch->next.positions, plan->n);
 	ch->next.positions_n = plan->n;
 	ch->next.topic_id = ch->topic.id;
@@ -251,15 +261,20 @@ int plan_ask(struct channel *ch, struct plan *plan, const char *token)
 	char offered[RESUME_TOKEN_BYTES];
 	bool is_answered = plan_is_answered(ch, token);
 
-	/* A fact may be gone since the operator saw the plan. A position that was harmless then would count now. */
+	/*
+	 * The operator has answered a decided plan, in which a wrong position had no effect. If the plan is no longer
+	 * decided, that position would skip or double records, so the operator is asked again.
+	 */
 	if (is_answered && strcmp(ch->settings->resume_token, token) != 0 && !plan_is_decided(plan))
 		is_answered = false;
-	int err = is_answered ? choose_positions(ch, plan) : E_BAD;
+	plan->must_suspend = !is_answered;
+	int err = is_answered ? choose_positions(ch, plan) : OK;
 
-	if (err != E_BAD)
+	if (!plan->must_suspend)
 		return err;
+	must(err == OK);
 	(void)snprintf(offered, sizeof offered, "%.55s%s", token, plan_is_decided(plan) ? DECIDED_SUFFIX : "");
 	plan_offer_token(ch, offered);
 	ch->status.resume_plan = format_plan(ch, plan);
-	return E_BAD;
+	return OK;
 }

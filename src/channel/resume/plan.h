@@ -32,6 +32,7 @@ struct plan {				/* starts zeroed */
 	bool assumes_high;		/* the rows that may be missing are those that the table's owner has removed */
 	bool has_other_writer;		/* a connector may have got further than the channel */
 	bool revives_records;	/* the restore has brought back records that an earlier one had undone */
+	bool must_suspend;		/* plan_ask() has chosen no positions, so the channel waits for its operator */
 };
 
 /* ---- plan.c ---- */
@@ -45,7 +46,7 @@ bool plan_is_decided(const struct plan *plan);
 bool plan_is_answered(const struct channel *ch, const char *token);
 /*
  * Chooses the positions if the settings have the token. Otherwise, or if their answer does not decide the plan, the
- * status offers the plan and the token, and the result is E_BAD: the caller suspends the channel.
+ * status offers the plan and the token, and must_suspend is set.
  */
 int plan_ask(struct channel *ch, struct plan *plan, const char *token);
 /* The status has the token, and no plan yet. */

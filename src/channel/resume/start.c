@@ -171,6 +171,18 @@ static int suspend(struct channel *ch, const struct stored *stored)
 	return status_refuse(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_MISSING, "%s", message);
 }
 
+static int start_by_plan(struct channel *ch, const struct stored *stored, const struct plan *plan)
+{
+	int err = prepare_destination(ch, stored);
+
+	if (err != OK)
+		return err;
+	if (stored->most.number > 0)
+		continue_from(ch, &stored->most, plan);
+	plan_apply(ch, plan);
+	return store_first_progress(ch);
+}
+
 static int ask_operator(struct channel *ch, const struct stored *stored, const char *token)
 {
 	struct plan plan;
@@ -182,15 +194,9 @@ static int ask_operator(struct channel *ch, const struct stored *stored, const c
 	if (err == OK)
 		err = plan_ask(ch, &plan, token);
 	if (err == OK)
-		err = prepare_destination(ch, stored);
-	if (err == OK) {
-		if (stored->most.number > 0)
-			continue_from(ch, &stored->most, &plan);
-		plan_apply(ch, &plan);
-		err = store_first_progress(ch);
-	}
+		err = plan.must_suspend ? suspend(ch, stored) : start_by_plan(ch, stored, &plan);
 	plan_release(&plan);
-	return err == E_BAD ? suspend(ch, stored) : err;
+	return err;
 }
 
 /* ---- whether it may begin ---- */

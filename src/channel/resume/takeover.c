@@ -5,6 +5,7 @@
  */
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "base/minmax.h"
 #include "base/mutant.h"
 #include "base/strings.h"
@@ -79,6 +80,7 @@ static int begin_plan(struct channel *ch, struct plan *ret)
 /* A partition in which the group has got no further keeps its position. */
 static void move_to_group(const struct other_group *group, struct plan *plan)
 {
+	must(group->has_offsets && !group->has_members);
 	for (size_t i = 0; i < plan->n; i++) {
 		struct plan_range *range = &plan->ranges[i];
 
@@ -106,7 +108,7 @@ int takeover_choose_start(struct channel *ch, struct plan *plan)
 
 /* ---- a channel with a start group, and with a progress ---- */
 
-static int take_over_again(struct channel *ch, const struct other_group *group)
+static int take_over_again(struct channel *ch, const struct other_group *group, bool *ret_must_reload)
 {
 	struct plan plan = { 0 };
 	int err = history_has_changed(ch, &ch->others.awaits_history);
@@ -122,7 +124,8 @@ static int take_over_again(struct channel *ch, const struct other_group *group)
 		err = delivery_commit(ch);
 	}
 	plan_release(&plan);
-	return err == OK ? E_CONFLICT : err;
+	*ret_must_reload = err == OK;
+	return err;
 }
 
 /* An application's group may go on reading after the channel's start. Its offsets then say nothing of the table. */
@@ -140,7 +143,7 @@ static int may_have_delivered(struct channel *ch, bool *ret)
 	return err;
 }
 
-static int follow_start_group(struct channel *ch)
+static int follow_start_group(struct channel *ch, bool *ret_must_reload)
 {
 	bool has_committed = strcmp(ch->others.sink_group, ch->settings->start_group) == 0, must_look = true;
 	struct other_group group = { 0 };
@@ -154,7 +157,7 @@ static int follow_start_group(struct channel *ch)
 	else if (err != OK)
 		err = status_fail_port(ch, CONCERN_START, CHANNEL_CLUSTER_UNAVAILABLE, err);
 	else if (group.is_ahead || (has_committed && group.has_offsets))
-		err = take_over_again(ch, &group);
+		err = take_over_again(ch, &group, ret_must_reload);
 	mem_free(group.offsets);
 	return err;
 }
@@ -194,10 +197,11 @@ json_t *takeover_format_unreadable_sink(const struct channel *ch)
 }
 
 /* The table is loaded again, since an earlier commit may be another sink's. */
-static int ignore_sink(struct channel *ch)
+static int ignore_sink(struct channel *ch, bool *ret_must_reload)
 {
 	json_object_set_new(ch->other_sinks, ch->others.sink_group, json_true());
-	return E_CONFLICT;
+	*ret_must_reload = true;
+	return OK;
 }
 
 static void remember_ignored_sinks(struct channel *ch)
@@ -240,21 +244,23 @@ static int ask_operator(struct channel *ch, const struct other_group *group)
 		move_to_group(group, &plan);
 		plan.basis = "The offsets of the connector's group say which records are new.";
 	}
-	/* The token has the last number, so that a rollback does not bring an answer back. */
+	/* Without the last commit's number, a rollback of the table would make an earlier choice valid again. */
 	(void)snprintf(token, sizeof token, "%s-%lld-%lld", ch->base.delivery, (long long)ch->last_number,
 		       (long long)ch->others.sink_sequence);
 	if (err == OK)
 		err = plan_ask(ch, &plan, token);
-	if (err == OK) {
+	if (plan.must_suspend) {
+		err = takeover_suspend(ch);
+	} else if (err == OK) {
 		plan_apply(ch, &plan);
 		err = delivery_commit(ch);
 	}
 	plan_release(&plan);
-	return err == E_BAD ? takeover_suspend(ch) : err;
+	return err;
 }
 
 /* The channel's creator may have no right to the group. So this login tells only whether it reads other topics. */
-static int judge_unreadable_sink(struct channel *ch)
+static int judge_unreadable_sink(struct channel *ch, bool *ret_must_reload)
 {
 	const char *name = ch->others.sink_group;
 	struct other_group group = { 0 };
@@ -265,25 +271,25 @@ static int judge_unreadable_sink(struct channel *ch)
 		return status_fail(ch, CONCERN_START, CHANNEL_CLUSTER_UNAVAILABLE);
 	status_clear(ch, CONCERN_START);
 	if (err == OK && group.has_members && !group.has_offsets)
-		return ignore_sink(ch);
+		return ignore_sink(ch, ret_must_reload);
 	if (err == E_PERM && !strchr(name, ','))
 		memcpy(ch->status.unreadable_sink, name, sizeof ch->status.unreadable_sink);
 	return ask_operator(ch, &(struct other_group){ 0 });
 }
 
-static int judge_sink(struct channel *ch, const struct other_group *group, int read_result)
+static int judge_sink(struct channel *ch, const struct other_group *group, int read_result, bool *ret_must_reload)
 {
 	if (read_result == E_PERM && !ch->has_opened)
-		return judge_unreadable_sink(ch);
+		return judge_unreadable_sink(ch, ret_must_reload);
 	/* A sink that keeps committing while the channel runs takes no turns with it. */
 	if (read_result == E_PERM)
-		return ++ch->hidden_sink_commits < COMMITS_BESIDE_LEAST ? OK : ignore_sink(ch);
+		return ++ch->hidden_sink_commits < COMMITS_BESIDE_LEAST ? OK : ignore_sink(ch, ret_must_reload);
 	if (read_result != OK)
 		return status_fail(ch, CONCERN_START, CHANNEL_CLUSTER_UNAVAILABLE);
 	/* The offsets of a stopped connector may have been deleted. One that runs without any reads other topics. */
 	if (group->has_offsets || (!group->has_members && !ch->has_opened))
 		return ask_operator(ch, group);
-	return ignore_sink(ch);
+	return ignore_sink(ch, ret_must_reload);
 }
 
 static int judge_expired_commits(struct channel *ch)
@@ -301,20 +307,22 @@ static int judge_expired_commits(struct channel *ch)
 	return ask_operator(ch, &(struct other_group){ 0 });
 }
 
-int takeover_check(struct channel *ch)
+int takeover_check(struct channel *ch, bool *ret_must_reload)
 {
 	struct other_group group = { 0 };
 
+	*ret_must_reload = false;
 	if (mutant(IGNORES_CONNECTOR))
 		return OK;
 	remember_ignored_sinks(ch);
 	ch->status.unreadable_sink[0] = 0;
-	int err = ch->settings->start == START_AT_GROUP && has_same_topic(ch) ? follow_start_group(ch) : OK;
+	bool has_start_group = ch->settings->start == START_AT_GROUP && has_same_topic(ch);
+	int err = has_start_group ? follow_start_group(ch, ret_must_reload) : OK;
 
-	if (err != OK)
+	if (err != OK || *ret_must_reload)
 		return err;
 	if (ch->others.sink_group[0])
-		err = judge_sink(ch, &group, read_group(ch, ch->others.sink_group, &group));
+		err = judge_sink(ch, &group, read_group(ch, ch->others.sink_group, &group), ret_must_reload);
 	else if (ch->others.has_unknown_commits && !ch->has_opened)
 		err = judge_expired_commits(ch);
 	mem_free(group.offsets);
@@ -345,6 +353,7 @@ int takeover_widen_plan(struct channel *ch, struct plan *plan)
 		struct plan_range *range = &plan->ranges[i];
 		int64_t limit = find_writers_limit(&group, plan, i);
 
+		must(limit <= range->end);
 		range->own_high = range->high.next;
 		if (limit <= range->high.next)
 			continue;
