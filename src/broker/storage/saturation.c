@@ -25,7 +25,8 @@
 #define DEFERRED_REQUESTS 12		/* 384 KiB; from BULK_BYTES on, a deferred leader would slow down producers */
 #define DEFERRED_US_MAX 3000000
 #define UNAWAITED_SHARE 3		/* of a turn, for leaders that were deferred */
-#define DEFERRING_US 600000000		/* after a queue; it would come back as soon as leaders took the journal */
+#define FIRST_DEFERRING_US 20000000	/* after a queue, which may have been a mere stall */
+#define DEFERRING_US 600000000		/* after one that came back as soon as leaders took the journal again */
 #define FOLLOWERS_US 100000		/* they may take this long, and twice this broker's own queue */
 #define FIRST_NEEDED_US 500000		/* a leader whose followers took longer is not deferred for this long, */
 #define NEEDED_US 5000000		/* and for this long if they do it again */
@@ -50,6 +51,7 @@ void saturation_note_append(struct saturation *s, struct saturation_waiting *w, 
 		w->is_unawaited = false;
 	}
 	w->bytes += bytes;
+	s->appended_bytes += bytes;
 	if (is_small(s, bytes))
 		s->small_bytes += bytes;
 }
@@ -107,13 +109,23 @@ static void count_limited_time(struct saturation *s, bool has_queue, uint64_t no
 		s->limited_us -= min(s->limited_us, period_us);
 }
 
+/* On a volume that has room after all, deferred leaders would only let the slower follower set the pace. */
+static void extend_deferring(struct saturation *s, uint64_t now_us)
+{
+	bool has_ended = s->defers_until_us != 0 && now_us >= s->defers_until_us;
+	bool is_relapse = has_ended && now_us - s->defers_until_us < RELAPSE_US;
+
+	s->defers_until_us = max(s->defers_until_us, now_us + (is_relapse ? DEFERRING_US : FIRST_DEFERRING_US));
+	s->queued_load_bytes = s->appended_bytes;
+}
+
 static void note_slow_period(struct saturation *s, uint64_t now_us)
 {
 	/* Less than the queue, so that it ends with it; and of two periods, so that one stall does not raise it. */
 	s->gather_us = min(s->queue_us[0], s->queue_us[1]) * GATHER_PERCENT / 100;
 	if (saturation_is_queue_long(s))
 		s->was_queue_long = true;
-	s->defers_until_us = now_us + DEFERRING_US;
+	extend_deferring(s, now_us);
 }
 
 static void note_calm_period(struct saturation *s)
@@ -139,13 +151,13 @@ void saturation_end_period(struct saturation *s, uint64_t now_us)
 	bool is_slow_period = is_loaded && has_queue;
 
 	count_limited_time(s, has_queue, now_us);
-	s->was_loaded = is_loaded;
 	s->were_many_small = s->small_bytes >= loaded_bytes;
 	s->recent_slowest_us = max(s->period_slowest_us, s->recent_slowest_us / 4 * 3);
 	if (is_slow_period)
 		note_slow_period(s, now_us);
 	else
 		note_calm_period(s);
+	s->was_loaded = is_loaded && s->appended_bytes >= s->queued_load_bytes / 2;
 	s->contrary_periods = is_slow_period == s->is_saturated ? 0 : s->contrary_periods + 1;
 	if (s->contrary_periods >= periods_to_change(s, is_loaded))
 		change_state(s, now_us);
@@ -153,7 +165,8 @@ void saturation_end_period(struct saturation *s, uint64_t now_us)
 	s->queue_us[1] = s->queue_us[0];
 	s->queue_us[0] = 0;
 	s->period_began_us = now_us;
-	s->synced_bytes = s->small_bytes = s->slow_us = s->period_quickest_us = s->period_slowest_us = 0;
+	s->appended_bytes = s->small_bytes = 0;
+	s->synced_bytes = s->slow_us = s->period_quickest_us = s->period_slowest_us = 0;
 }
 
 bool saturation_is_lasting(const struct saturation *s)
@@ -182,8 +195,10 @@ bool saturation_may_defer(const struct saturation *s, const struct saturation_wa
 
 	if (!s->is_saturated && !is_near_limit)
 		return false;
+	if (!is_small(s, w->bytes))
+		return true;
 	/* The slower follower then sets the pace. A quiet topic would pay that for no gain. */
-	return !is_small(s, w->bytes) || s->were_many_small;
+	return s->were_many_small && !w->is_quiet;
 }
 
 static bool do_followers_commit(const struct saturation *s, struct saturation_waiting *w,

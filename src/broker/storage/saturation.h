@@ -47,7 +47,9 @@ struct saturation {			/* all zero but the first two: the volume has room */
 	uint32_t syncs;			/* in place, that rounds have begun and that have not ended */
 	uint64_t turn_began_us, turn_ended_us;	/* of the last round that had some */
 	uint64_t queue_us[3];		/* the longest wait for a turn, in this period and in the two before */
-	uint64_t small_bytes;		/* of small appends in this period */
+	uint64_t appended_bytes;	/* in this period, */
+	uint64_t small_bytes;		/* and of those, in small appends */
+	uint64_t queued_load_bytes;	/* appended_bytes of the last slow period */
 	bool was_loaded, were_many_small;	/* in the last one */
 	uint64_t recent_slowest_us;	/* period_slowest_us of the last few */
 	uint64_t defers_until_us;	/* leaders may be deferred until then, although the volume has room */
@@ -56,6 +58,7 @@ struct saturation {			/* all zero but the first two: the volume has room */
 
 struct saturation_waiting {		/* the appends of a partition that no round and no sync has taken */
 	uint64_t bytes, since_us;
+	bool is_quiet;			/* the partition gets few bytes a second */
 	bool is_held;			/* it takes no turn yet */
 	bool is_unawaited;		/* no commit seems to wait for it */
 	int64_t awaited_end;		/* the followers have had the time since awaited_us to commit up to here */

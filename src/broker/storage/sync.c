@@ -25,6 +25,7 @@
 #define BUSY_LOOKS 200			/* or up to 20 s where many partitions are active, */
 #define OVERDUE_LOOKS 250		/* and after 25 s whatever the budget or the state of the journal */
 #define SYNCS_A_LOOK 8			/* that nobody waits for: a burst of them would delay those that count */
+#define QUIET_LOOKS 16			/* a quiet partition needs longer for a request's bytes: 20 KiB a second */
 #define BUSY_BYTES (48U << 10)		/* appended between two looks; see journal.c */
 
 enum urgency { SYNC_AT_ONCE, SYNC_MAY_WAIT, SYNC_IN_TURN, SYNC_WRITEBACK };
@@ -104,6 +105,7 @@ static void account(struct storage *st, uint32_t slot)
 	if (!s->is_lazy)
 		writeback_note_append(&st->writeback, more);
 	backlog_add(st, s, more);
+	s->waiting.is_quiet = s->unsynced < (uint64_t)(s->looks + 1) * st->env->request_bytes / QUIET_LOOKS;
 	if (more > 0 || s->unsynced > 0)
 		sync_activate(st, slot);
 }

@@ -13,7 +13,7 @@
 
 #define ROUND_BYTES (1U << 20)		/* one write: io/disk.h */
 #define GROWTH_BLOCKS_MAX 128U
-#define SHRINK_SHARE 16			/* at most, by a reset: rounds cost twice their bytes while a file grows back */
+#define SHRINK_SHARE 4			/* at most, by a reset: rounds cost twice their bytes while a file grows back */
 #define OVERLAP_BYTES (64U << 10)	/* of unfinished rounds; see part_journal_may_begin() */
 
 static struct journal_slot *slot_of(struct part_journal *j, uint32_t slot)

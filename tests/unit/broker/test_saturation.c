@@ -24,6 +24,7 @@ static void sync_for(uint64_t us, uint64_t bytes)
 static bool run(int periods, uint64_t sync_us, uint64_t bytes_per_s)
 {
 	while (periods-- > 0) {
+		saturation_note_append(&s, &(struct saturation_waiting){ 0 }, bytes_per_s / 2, now_us);
 		for (uint64_t i = 0; i < PERIOD_US / sync_us; i++)
 			sync_for(sync_us, bytes_per_s * sync_us / 1000000);
 		saturation_end_period(&s, now_us);
@@ -284,6 +285,11 @@ Test(saturation, leaders_are_deferred_from_the_first_queue_on_and_only_under_loa
 	cr_assert(is_deferred(BATCH_BYTES));
 	run(1, MS, 0);
 	cr_assert_not(is_deferred(BATCH_BYTES), "a single record on an idle cluster");
+	run(1, MS, FULL_RATE / 3);
+	cr_assert_not(is_deferred(BATCH_BYTES), "far less than the load that had a queue");
+	run(40, MS, FULL_RATE);
+	cr_assert_not(is_deferred(BATCH_BYTES), "it may have been a stall");
+	run(1, 50 * MS, FULL_RATE);
 	run(1000, MS, FULL_RATE);
 	cr_assert(is_deferred(BATCH_BYTES));
 	run(200, MS, FULL_RATE);
@@ -298,6 +304,7 @@ Test(saturation, small_appends_are_deferred_only_where_they_are_the_load)
 		append(1000);
 	run(1, MS, FULL_RATE);
 	cr_assert(is_deferred(1000));
+	cr_assert_not(saturation_may_defer(&s, &(struct saturation_waiting){ 1000, .is_quiet = true }, now_us));
 }
 
 /* The high watermark stands still. Returns for how long the leader is then not deferred. */
