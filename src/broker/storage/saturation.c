@@ -19,6 +19,7 @@
 #define PAUSE_US_MAX 20000		/* between two turns that are not full */
 #define GATHERED_REQUESTS 2		/* 64 KiB: a sync in place adds a tenth to a fifth to that */
 #define GATHER_PERCENT 80		/* of the time in the queue */
+#define PARTITION_GATHER_US 4000	/* at most, for each active one: the time of its sync on a small volume */
 #define LONG_GATHER_US 100000		/* from here on, the queue counts as long */
 #define KEPT_GATHER_US UINT64_C(10000)	/* Java sends a partition two batches in a row, within about this time */
 #define GAP_REQUESTS 4			/* 128 KiB; with less, more syncs cost what the gap would */
@@ -123,6 +124,8 @@ static void note_slow_period(struct saturation *s, uint64_t now_us)
 {
 	/* Less than the queue, so that it ends with it; and of two periods, so that one stall does not raise it. */
 	s->gather_us = min(s->queue_us[0], s->queue_us[1]) * GATHER_PERCENT / 100;
+	/* This wait counts as time in the queue. On a disk that is merely slow, it would lengthen itself fourfold. */
+	s->gather_us = min(s->gather_us, (uint64_t)s->partitions * PARTITION_GATHER_US);
 	if (saturation_is_queue_long(s))
 		s->was_queue_long = true;
 	extend_deferring(s, now_us);

@@ -32,6 +32,7 @@
 struct saturation {			/* all zero but the first two: the volume has room */
 	uint32_t request_bytes;		/* 0: it never counts as saturated */
 	uint32_t loaded_bytes_per_s;
+	uint32_t partitions;		/* that were appended to lately; the caller keeps it current */
 	bool is_saturated;
 	uint32_t contrary_periods;	/* in a row that speak for the other state */
 	uint64_t left_us;		/* when it last ceased to be saturated; 0: never */

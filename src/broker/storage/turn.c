@@ -14,6 +14,7 @@ void turn_judge_volume(struct storage *st)
 	struct saturation *s = &st->saturation;
 	enum bell_saturation state = BELL_HAS_ROOM;
 
+	s->partitions = st->active_n;
 	saturation_end_period(s, read_clock(st));
 	if (s->is_saturated)
 		state = saturation_is_lasting(s) ? BELL_LONG_SATURATED : BELL_SATURATED;

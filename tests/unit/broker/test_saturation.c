@@ -11,6 +11,7 @@
 static struct saturation s = {
 	.request_bytes = SATURATION_REQUEST_BYTES,
 	.loaded_bytes_per_s = SATURATION_LOADED_BYTES_PER_S,
+	.partitions = 200,
 };
 static uint64_t now_us;
 
@@ -345,4 +346,15 @@ Test(saturation, after_a_long_queue_pairs_of_batches_are_gathered_while_the_load
 	cr_assert(run(100, MS, FULL_RATE));
 	cr_assert_eq(saturation_gathers_until_us(&s, &one), one.since_us + 10 * MS);
 	cr_assert_not(run(1, MS, 0));
+}
+
+Test(saturation, few_partitions_gather_only_briefly)
+{
+	s.partitions = 3;
+	saturate();
+	struct saturation_waiting one = append(BATCH_BYTES);
+
+	queue_for(500 * MS);
+	queue_for(500 * MS);
+	cr_assert_eq(saturation_gathers_until_us(&s, &one), one.since_us + 12 * MS);
 }
