@@ -150,8 +150,8 @@ endif
 if HAVE_CRITERION
 check_PROGRAMS += tests/unit/test_storage.tap
 TESTS += tests/unit/test_storage.tap
-tests_unit_test_storage_tap_SOURCES = %D%/broker/test_storage.c %D%/broker/test_saturation.c %D%/broker/test_budget.c %D%/broker/storage_fixture.h \
-	%D%/broker/test_writeback.c \
+tests_unit_test_storage_tap_SOURCES = %D%/broker/test_storage.c %D%/broker/storage/test_saturation.c %D%/broker/test_budget.c %D%/broker/storage_fixture.h \
+	%D%/broker/storage/test_writeback.c \
 	%D%/memdisk.h %D%/testbatch.h
 tests_unit_test_storage_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
 tests_unit_test_storage_tap_LDADD = $(HOST_LIBS) $(PART_LIBS) $(META_LIBS) src/ipc/libipc.a src/wire/libcodec.a \
