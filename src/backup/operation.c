@@ -48,6 +48,7 @@ static void init_job(struct job *job, const struct backup_host *host, const stru
 		.is_forced = op->is_forced,
 		.accepts_loss = op->accepts_loss,
 		.accepts_shorter_retention = op->accepts_shorter_retention,
+		.offset_bump = op->offset_bump,
 		.original_id = op->original_id,
 		.operation_id = op->id,
 		.takes_back = op->takes_back,
@@ -269,6 +270,22 @@ static bool pass_gate(struct backup_restore *r)
 	return restore_require_no_obstacles(r);
 }
 
+/* FLOOR-2: producers wait from here to the exchange, or they would get offsets beyond the ends that are read here. */
+static bool seal_present_topic(struct backup_attempt *a, struct backup_restore *r, const struct present_topic *before)
+{
+	const struct restore_backup_request fence = { .step = RESTORE_FENCE, .name = a->op.kept_name };
+	struct backup_source *s = &r->source;
+	struct present_topic present;
+
+	a->op.is_sealed = true;
+	if (!save(a, s) || !restore_send_step(s, &fence) || !restore_find_present(r, &present))
+		return false;
+	/* The next attempt finds a new leader, or asks the groups. */
+	if (restore_count_offline(&present) > restore_count_offline(before))
+		return restore_fail_call(s, a->op.name, OK, KAFKA_LEADER_NOT_AVAILABLE, STR_NULL);
+	return restore_find_present_ends(r, &present);
+}
+
 static bool close_present_topic(struct backup_attempt *a, struct backup_restore *r, const struct present_topic *present)
 {
 	restore_list_clients(r, present);
@@ -278,10 +295,21 @@ static bool close_present_topic(struct backup_attempt *a, struct backup_restore 
 		return false;
 	if (!restore_topic_acls(r, restore_selected_topic(r)) || !restore_compare_present(r, present))
 		return false;
-	note_result(a, r);
+	/* A leader that does not respond is noticed here, before any client has to wait. */
+	if (!restore_find_present_ends(r, present))
+		return false;
+	restore_find_offline_ends(r, present);
 	a->op.is_closing = true;
+	a->op.is_sealed = false;
 	a->op.progress = STR("exchanging the topics");
-	return save(a, &r->source) && restore_await_closing(r);
+	if (!save(a, &r->source) || !restore_await_closing(r))
+		return false;
+	if (r->target.has_floors && !seal_present_topic(a, r, present))
+		return false;
+	if (!restore_raise_floors(r))
+		return false;
+	note_result(a, r);
+	return save(a, &r->source);
 }
 
 /* The point may have been expiring already when the operation began. No later attempt would find it then. */

@@ -29,6 +29,11 @@ static void copy_replicas(struct backup_source *s, const struct metadata_respons
 		replicas += (size_t)max(topic->partitions[p].replica_nodes_n, 0);
 	present->id = topic->topic_id;
 	present->partitions = topic->partitions_n;
+	present->leaders = allocate(s, (size_t)topic->partitions_n, sizeof *present->leaders);
+	for (int32_t p = 0; p < topic->partitions_n; p++)
+		present->leaders[p] = (struct present_leader){ topic->partitions[p].partition_index,
+							       topic->partitions[p].leader_id,
+							       topic->partitions[p].leader_epoch };
 	present->replicas = allocate(s, replicas, sizeof *present->replicas);
 	for (int32_t p = 0; p < topic->partitions_n; p++)
 		for (int32_t i = 0; i < topic->partitions[p].replica_nodes_n; i++)

@@ -57,6 +57,17 @@ static struct restore_report_topic describe_topic(const struct source_topic *t, 
 	return topic;
 }
 
+static void add_gap(const struct source_topic *t, struct arena *arena, struct restore_report_topic *topic)
+{
+	topic->gap_offsets = restore_count_gap(t);
+	if (topic->gap_offsets == 0)
+		return;
+	topic->floors_n = topic->ends_n;
+	topic->floors = allocate(arena, (size_t)topic->floors_n, sizeof *topic->floors);
+	for (int32_t p = 0; p < topic->floors_n; p++)
+		topic->floors[p] = max(t->partitions[p].reached, t->partitions[p].end);
+}
+
 static void add_topics(const struct backup_restore *r, bool is_stored, struct arena *arena,
 		       struct restore_report *report)
 {
@@ -69,11 +80,15 @@ static void add_topics(const struct backup_restore *r, bool is_stored, struct ar
 			continue;
 		if (t->is_selected)
 			partitions += t->stored.partitions;
-		if (is_stored && report->topics_n == STORED_TOPICS_MAX)
+		if (is_stored && report->topics_n == STORED_TOPICS_MAX) {
 			report->topics_left_out++;
-		else
-			report->topics[report->topics_n++] =
-				describe_topic(t, !is_stored || partitions <= STORED_PARTITIONS_MAX, arena);
+			continue;
+		}
+		struct restore_report_topic *topic = &report->topics[report->topics_n++];
+
+		*topic = describe_topic(t, !is_stored || partitions <= STORED_PARTITIONS_MAX, arena);
+		if (t->is_selected && r->target.has_floors)
+			add_gap(t, arena, topic);
 	}
 }
 

@@ -220,6 +220,9 @@ static bool restore_cluster(struct backup_restore *r)
 		return false;
 	if (!restore_release_positions(r))
 		return false;
+	restore_find_later_ends(r);
+	if (!restore_raise_floors(r))
+		return false;
 	if (!restore_release_topics(r))
 		return false;
 	return finish(r);
@@ -258,7 +261,11 @@ bool restore_fill_topic(struct backup_restore *r)
 		return false;
 	if (!restore_release_positions(r))
 		return false;
-	return restore_await_topic(r);
+	if (!restore_await_topic(r))
+		return false;
+	restore_find_later_ends(r);
+	/* The present topic of a take-back still grows. */
+	return r->takes_back || restore_raise_floors(r);
 }
 
 static bool restore_topic(struct backup_restore *r)
@@ -308,6 +315,7 @@ void restore_note_target(struct backup_restore *r, const struct describe_backup_
 	r->target = (struct backup_target){
 		.is_known = true,
 		.has_points = state->has_points,
+		.has_floors = state->has_floors,
 		.enforces_acls = state->enforces_acls,
 		.allows_without_acl = state->allows_without_acl,
 		.brokers = state->brokers,
@@ -326,6 +334,9 @@ bool backup_restore(struct backup_restore *r)
 	restore_note_target(r, &state);
 	if (r->topic)
 		return restore_topic(r);
+	if (r->offset_bump > 0 && !state.has_floors)
+		return backup_fail(s, "Upgrade all its nodes, and run `moldau upgrade finalize`.",
+				   "the cluster's feature level is too low for --bump-offsets");
 	r->has_begun = uuid_eq(&state.source_id, &s->id) && state.is_clone == r->is_clone;
 	if (r->has_begun && !restore_resume_cluster(r, &state))
 		return false;

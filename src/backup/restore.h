@@ -15,7 +15,7 @@ struct backup_difference {		/* between the point and what the cluster gets */
 };
 
 struct backup_target {			/* the cluster; all zero in a dry run */
-	bool is_known, has_points, enforces_acls, allows_without_acl;
+	bool is_known, has_points, has_floors, enforces_acls, allows_without_acl;
 	int32_t brokers;
 	int64_t interval_ms, retention_ms;	/* of its own backups */
 };
@@ -26,6 +26,7 @@ struct backup_restore {			/* zero but for these first members */
 	const char *topic, *new_name;	/* NULL: the whole cluster; the same name */
 	const char *time_option;	/* such as "--at 1h", as it was typed; NULL: there is none */
 	bool is_clone, is_forced, accepts_loss, accepts_shorter_retention;
+	int64_t offset_bump;		/* as in StartRestore */
 	struct uuid original_id;	/* not zero: which topic of that name */
 	bool means_deleted;		/* or else the last deleted one */
 	struct uuid operation_id;	/* not zero: the cluster carries it out (operation.h) */

@@ -441,7 +441,7 @@ static bool search_points(struct backup_source *s, const struct point_search *se
 	return ok;
 }
 
-static bool has_had_name(const struct backup_topic *topic, struct str name)
+bool backup_has_had_name(const struct backup_topic *topic, struct str name)
 {
 	return str_eq(topic->name, name) ||
 	       (topic->former_name.len > 0 && meta_former_name_is(topic->former_name, name));
@@ -454,7 +454,7 @@ static bool mark_points_of_namesakes(struct backup_source *s, const struct backu
 	for (const struct source_topic *t = newest->topics; t < array_end(newest->topics, newest->topics_n); t++) {
 		uint32_t first, end;
 
-		if (!has_had_name(&t->stored, name))
+		if (!backup_has_had_name(&t->stored, name))
 			continue;
 		if (!backup_find_points_of(s, &t->stored.id, name, &first, &end))
 			return false;
@@ -477,7 +477,7 @@ bool backup_keep_points_with(struct backup_source *s, struct str topic)
 	bool is_loaded = backup_load_snapshot(&newest, (struct tier_name){ 0, 0 });
 
 	for (uint32_t i = 0; is_loaded && i < newest.topics_n; i++)
-		namesakes += has_had_name(&newest.topics[i].stored, topic);
+		namesakes += backup_has_had_name(&newest.topics[i].stored, topic);
 	/* In doubt a point is listed, so that no usable one is hidden. */
 	bool knows_erasures = is_loaded && namesakes <= NAMESAKES_MAX;
 	bool *is_usable = mem_alloc((size_t)s->snapshots.n + 1);

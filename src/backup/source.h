@@ -29,6 +29,7 @@ struct backup_port {
 struct source_partition {
 	int64_t start, end;
 	int64_t plain_end;		/* of __consumer_offsets: what no transaction has written counts up to here */
+	int64_t reached;		/* by a restore: the highest end that the partition is known to have had */
 	int64_t least_end;		/* as in its index */
 	int64_t as_of_ms;		/* not 0: it is older than the point; -1: by an unknown time */
 	int64_t lost_sequence;		/* of the last index with records that the partition has lost; 0: none */
@@ -128,6 +129,8 @@ bool backup_list_snapshots(struct backup_source *s);
  */
 bool backup_is_in_future(struct backup_source *s, int64_t now_ms, bool *ret);
 bool backup_has_point_before(const struct backup_source *s, int64_t time_ms);
+/* Whether the topic has this name, or has lost it by a take-back. */
+bool backup_has_had_name(const struct backup_topic *topic, struct str name);
 /* Leaves in `snapshots` only the points that have a topic of this name whose records were not erased. */
 bool backup_keep_points_with(struct backup_source *s, struct str topic);
 /* In `snapshots`: the range of the points in which this topic exists under this name, which was its first. */

@@ -83,6 +83,9 @@ struct present_topic {			/* in the source's arena */
 		int32_t partition, broker;
 	} * replicas;
 	int32_t replicas_n, partitions;
+	struct present_leader {
+		int32_t partition, broker, epoch;
+	} * leaders;			/* one for each partition; its broker may be -1, or down */
 };
 
 bool restore_find_present(struct backup_restore *r, struct present_topic *ret);
@@ -106,6 +109,19 @@ void restore_list_clients(struct backup_restore *r, const struct present_topic *
 void restore_warn_of_clients(struct backup_restore *r);
 /* After restore_collect_users(): adds an obstacle if a client would crash, or read the kept topic. */
 void restore_judge_clients(struct backup_restore *r);
+
+/* ---- gaps.c: docs/internals/offset-floors.md. The first three raise `reached` of the partitions. ---- */
+
+/* From the backup's later points, unless the topic is a copy, or the whole cluster is restored without a bump. */
+void restore_find_later_ends(struct backup_restore *r);
+/* From the present topic's leaders. */
+bool restore_find_present_ends(struct backup_restore *r, const struct present_topic *present);
+/* For those of its partitions that are offline, from the groups. */
+void restore_find_offline_ends(struct backup_restore *r, const struct present_topic *present);
+/* Gives the restored topics their floors, and adds the differences. */
+bool restore_raise_floors(struct backup_restore *r);
+int32_t restore_count_offline(const struct present_topic *present);
+int64_t restore_count_gap(const struct source_topic *t);
 
 /* ---- follow_up.c: both add to r->steps ---- */
 

@@ -2,6 +2,7 @@ noinst_LIBRARIES += src/broker/libworker.a
 src_broker_libworker_a_SOURCES = %D%/worker/worker.c %D%/worker/worker.h %D%/worker/conn.c %D%/worker/conn.h \
 	%D%/worker/reply.c %D%/worker/reply.h %D%/worker/wait.c %D%/worker/wait.h %D%/worker/relay.c \
 	%D%/worker/relay.h %D%/worker/relay_error.c %D%/forward.h %D%/role.h %D%/part_conf.h %D%/worker/api/api.c \
+	%D%/worker/floor.c %D%/worker/floor.h \
 	%D%/worker/api/api.h %D%/worker/txn_verify.c %D%/worker/txn_verify.h \
 	%D%/worker/share_session.c %D%/worker/share_session.h \
 	%D%/worker/append.c %D%/worker/append.h %D%/worker/api/produce_check.c \

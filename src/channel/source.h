@@ -21,11 +21,16 @@ struct topic_description {
 	int32_t partitions;
 };
 
+struct offset_gap {			/* that a restore has left after its records; it has none */
+	int64_t start, end;
+};
+
 struct offset_query {
 	int32_t partition;
 	int64_t offset;			/* the result; SOURCE_NO_OFFSET: no record is that young */
 	int32_t leader_epoch;		/* of the broker that has responded */
 	bool has_failed;
+	struct offset_gap gap;		/* of the partition; zero: none is known */
 };
 
 struct group_offset {

@@ -144,7 +144,7 @@ void restore_grow_topic(struct control *x, const struct meta_topic *t, int32_t p
 
 	must(meta_restore_is_open(&x->m->restore) && partitions > t->parts_n);
 	control_touch_topics(x);
-	meta_put_mirror_topic(&value, &t->id, partitions, t->directory, t->mirror);
+	meta_put_mirror_topic(&value, &t->id, partitions, t->directory, &t->origin, t->mirror);
 	control_op(x, META_SET, control_path(x, "/topics", str_of(t->name), -1), &value, t->version);
 	for (int32_t index = t->parts_n; index < partitions; index++) {
 		buf_init(&value, VALUE_MAX);

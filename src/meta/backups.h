@@ -41,6 +41,8 @@ enum restore_step {			/* sent */
 	RESTORE_EXCHANGE,		/* the restored topic and the present one get each other's names */
 	RESTORE_ABANDON,		/* a take-back fails, since its point has expired */
 	RESTORE_POSITIONS,		/* the offsets of all groups are set in a topic that is still downloading */
+	RESTORE_FLOORS,			/* raises the offset floors of a topic that is being restored, or is offline */
+	RESTORE_FENCE,			/* gives the present topic of a take-back new leader epochs */
 };
 
 enum backup_remains {			/* of a deleted topic; sent */

@@ -14,7 +14,7 @@
 
 #define BLOCK_MAGIC 0x4d4f4c44494d4731u	/* "MOLDIMG1" */
 /* The checksum of the structures below, which `make lint` demands. Rename a member when its meaning changes. */
-#define BLOCK_VERSION 1661033925u
+#define BLOCK_VERSION 2900832228u
 
 struct block_text {
 	uint32_t at;
@@ -26,18 +26,16 @@ struct block_topic {
 	struct uuid id;
 	uint32_t first;			/* index of its first partition */
 	int32_t partitions;
-	uint16_t internal;
-	uint8_t is_closing, is_taken_back;
+	uint8_t internal, is_closing, is_sealed, pad;
 	uint32_t mirror_state;
 	struct block_text mirror_record, directory;
-	int64_t exchanged_ms, restored_ms;
-	struct block_text restored_ends;	/* an int64_t for each partition, unaligned */
-	int32_t former_epoch;
-	uint32_t pad;
+	struct topic_origin origin;
+	struct block_text origin_ends;
 	struct image_conf conf;
 };
 
 struct block_part {
+	int64_t offset_floor;
 	int32_t leader, leader_epoch, partition_epoch;
 	uint32_t slot;
 	uint32_t ids;			/* index into the numbers: replicas, isr, elr, last known elr */
@@ -45,6 +43,7 @@ struct block_part {
 	uint8_t adding_n;
 	uint8_t throttled;		/* enum image_throttle */
 	uint16_t adding;		/* bit i stands for replica i */
+	uint32_t pad;
 };
 
 struct block_broker {

@@ -7,7 +7,6 @@
 #include "meta/block.h"
 #include "meta/dead_letters.h"
 #include "meta/group_config.h"
-#include "meta/restore_operations.h"
 #include "wire/mp.h"
 
 struct image {
@@ -51,7 +50,7 @@ static bool contents_ok(const struct image *im)
 		    t->partitions < 0 || t->first > h->parts_n ||
 		    (uint32_t)t->partitions > h->parts_n - t->first || im->by_id[i] >= h->topics_n)
 			return false;
-		if (!text_ok(h, t->restored_ends))
+		if (!text_ok(h, t->origin_ends))
 			return false;
 	}
 	for (uint32_t i = 0; i < h->parts_n; i++) {
@@ -243,32 +242,22 @@ static void read_own_topic(const struct image *im, uint32_t idx, struct image_to
 		.partitions = t->partitions, .conf = t->conf, .first = first_own_handle(im) + t->first,
 		.mirror = { (enum mirror_topic_state)t->mirror_state,
 			    { im->p + t->mirror_record.at, t->mirror_record.len } },
-		.directory = text(im, t->directory), .is_closing = t->is_closing != 0, .exchanged_ms = t->exchanged_ms,
-		.restored_ms = t->restored_ms, .is_taken_back = t->is_taken_back != 0,
-		.restored_ends = { im->p + t->restored_ends.at, t->restored_ends.len },
-		.former_epoch = t->former_epoch,
+		.directory = text(im, t->directory), .is_closing = t->is_closing != 0, .is_sealed = t->is_sealed != 0,
+		.origin = t->origin, .origin_ends = { im->p + t->origin_ends.at, t->origin_ends.len },
 	};
 }
 
 int64_t image_restored_end(const struct image_topic *t, int32_t partition, int32_t leader_epoch)
 {
-	int64_t distance = (int64_t)leader_epoch - t->former_epoch;
-	int64_t end;
-
-	/* The epoch is the restored topic's own, in which a truncation must not be hidden. */
-	if (distance >= RESTORE_EPOCH_GAP)
-		return -1;
-	/* The epoch is from before an earlier restore, whose consumer would skip what was written after that one. */
-	if (distance <= -RESTORE_EPOCH_GAP)
+	if (leader_epoch < t->origin.shared_from || leader_epoch >= t->origin.shared_below)
 		return -1;
 	/* A consumer that keeps each key's last value loses the undone values only by reading the topic again. */
-	if (t->is_taken_back && (t->conf.cleanup & CLEANUP_COMPACT))
+	if (origin_is_take_back(&t->origin) && (t->conf.cleanup & CLEANUP_COMPACT))
 		return -1;
 	/* The topic has no recorded restore, or has got the partition since. */
-	if (partition < 0 || partition >= t->restored_ends.len / (int32_t)sizeof end)
+	if (partition < 0 || partition >= t->origin_ends.len / ORIGIN_END_BYTES)
 		return -1;
-	memcpy(&end, t->restored_ends.p + (size_t)partition * sizeof end, sizeof end);
-	return end;
+	return origin_end_at(t->origin_ends, partition).restored;
 }
 
 /* The last run that begins at or before idx, an index of the base or of the whole image; NULL: there is none. */
@@ -385,6 +374,7 @@ bool image_part(const struct image *im, const struct image_topic *t, int32_t par
 		.replicas_n = p->replicas_n, .isr_n = p->isr_n, .elr_n = p->elr_n,
 		.last_known_elr = ids + p->replicas_n + p->isr_n + p->elr_n, .last_known_elr_n = p->last_known_elr_n,
 		.adding_n = p->adding_n, .adding = p->adding, .throttled = p->throttled,
+		.offset_floor = p->offset_floor,
 	};
 	return true;
 }

@@ -17,6 +17,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/be.h"
 #include "base/err.h"
 #include "base/str.h"
 #include "wire/kafka_feature.h"
@@ -120,6 +121,35 @@ struct image_mirror {
 	struct bytes definition;	/* a MirrorDefinition */
 };
 
+struct topic_origin {			/* meta/origin.h; all zero: no restore is known to have touched the topic */
+	struct uuid source_id;		/* the topic in the backup from which it was restored */
+	struct uuid kept_id;		/* the topic that lost its name to this one in a take-back */
+	int64_t restored_ms;		/* when the operation that restored this single topic ended */
+	int64_t exchanged_ms;		/* of a kept topic: when a restored one took its name */
+	int32_t first_epoch;		/* the leader epoch with which the restore created it */
+	int32_t shared_from, shared_below;	/* the leader epochs in which consumers have read the source */
+	uint32_t pad;
+};
+
+static inline bool origin_is_take_back(const struct topic_origin *origin)
+{
+	return !uuid_is_zero(&origin->kept_id);
+}
+
+#define ORIGIN_END_BYTES 16		/* the members of the next structure, big-endian */
+
+struct origin_end {			/* of one partition */
+	int64_t restored;		/* the end of the restored records */
+	int64_t gap;			/* no record lies between that and this offset */
+};
+
+static inline struct origin_end origin_end_at(struct bytes ends, int32_t partition)
+{
+	const uint8_t *at = ends.p + (size_t)partition * ORIGIN_END_BYTES;
+
+	return (struct origin_end){ (int64_t)be64_get(at), (int64_t)be64_get(at + sizeof(int64_t)) };
+}
+
 struct image_topic {
 	struct str name;		/* views into the block */
 	struct uuid id;
@@ -129,11 +159,9 @@ struct image_topic {
 	struct topic_mirror mirror;
 	struct str directory;		/* meta/directories.h */
 	bool is_closing;		/* it is about to be exchanged (BACKUP-17) */
-	int64_t exchanged_ms;		/* when a restored topic took its former name; 0: not lately */
-	int64_t restored_ms;		/* when the restore that made it ended; 0: not lately */
-	bool is_taken_back;		/* that restore was a take-back */
-	struct bytes restored_ends;	/* for image_restored_end(), like the next */
-	int32_t former_epoch;
+	bool is_sealed;			/* and its ends are being read (FLOOR-2) */
+	struct topic_origin origin;
+	struct bytes origin_ends;	/* for origin_end_at(); partitions that were added since have none */
 	uint32_t first;			/* handle for image_part() */
 };
 
@@ -148,6 +176,7 @@ struct image_part {
 	int32_t adding_n;		/* replicas that a reassignment is still filling */
 	unsigned adding;		/* which they are: bit i stands for replicas[i] */
 	unsigned throttled;		/* enum image_throttle */
+	int64_t offset_floor;		/* meta/admin/floors.h */
 };
 
 static inline bool image_in_sync(const struct image_part *p, int32_t id)

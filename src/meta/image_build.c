@@ -11,7 +11,7 @@
 #include "meta/directories.h"
 #include "meta/file_retention.h"
 #include "meta/level.h"
-#include "meta/restore_operations.h"
+#include "meta/origin.h"
 #include "meta/mirrors.h"
 #include "meta/subscription.h"
 #include "meta/state.h"
@@ -331,6 +331,7 @@ static void fill_parts(struct buf *b, const struct block_head *h, const struct m
 			.replicas_n = (uint8_t)p->replicas.n, .isr_n = (uint8_t)p->isr.n,
 			.elr_n = (uint8_t)p->elr.n, .last_known_elr_n = (uint8_t)p->last_known_elr.n,
 			.adding_n = (uint8_t)__builtin_popcount(p->adding), .adding = p->adding,
+			.offset_floor = p->offset_floor,
 		};
 		put_ids(numbers, numbers_n, &p->replicas);
 		put_ids(numbers, numbers_n, &p->isr);
@@ -415,32 +416,20 @@ static void sort_ids(const struct block_topic *t, uint32_t *v, uint32_t n)
 	}
 }
 
-static void fill_restored_prefix(const struct restore_operation *op, struct buf *b, struct block_topic *o)
-{
-	struct restored_prefix prefix;
-	struct arena arena;
-
-	arena_init(&arena, 4096, SIZE_MAX);
-	if (restore_find_prefix(op, &arena, &prefix)) {
-		struct str ends = { (const char *)prefix.ends, prefix.ends_n * (int32_t)sizeof *prefix.ends };
-
-		o->restored_ends = put(b, ends);
-		o->former_epoch = prefix.leader_epoch;
-	}
-	arena_release(&arena);
-}
-
 static void fill_restore(const struct meta *m, const struct meta_topic *t, struct buf *b, struct block_topic *o)
 {
 	const struct meta_operation *node = meta_operation_by_name(m, str_of(t->name));
+	struct arena arena;
 
 	o->is_closing = meta_operation_is_closing(m, t);
-	o->exchanged_ms = meta_operation_exchanged_ms(m, t);
-	if (!node || !uuid_eq(&node->op.new_id, &t->id))
-		return;
-	o->restored_ms = restore_is_running(&node->op) ? node->op.began_ms : node->op.ended_ms;
-	o->is_taken_back = node->op.takes_back;
-	fill_restored_prefix(&node->op, b, o);
+	o->is_sealed = o->is_closing && node && node->op.is_sealed;
+	arena_init(&arena, 4096, SIZE_MAX);
+	const struct meta_origin origin = meta_find_origin(m, t, &arena);
+
+	o->origin = origin.facts;
+	if (origin.ends.len > 0)
+		o->origin_ends = put(b, str_of_bytes(origin.ends));
+	arena_release(&arena);
 }
 
 static void fill_topics(struct meta *m, const struct conf *c, int32_t self, struct buf *b,
@@ -650,7 +639,7 @@ static void fill_tier_limits(const struct meta *m, const struct conf *c, int32_t
 	if (meta_level(m) >= META_LEVEL_BACKUPS)
 		limits->backup_interval_ms = (int64_t)own_long(m, c, self, "backup.interval.ms");
 	limits->names_stamp = m->operations ? meta_names_stamp(m) : 0;
-	limits->last_exchange_ms = meta_operations_last_exchange_ms(m);
+	limits->last_exchange_ms = meta_last_exchange_ms(m);
 	limits->uses_tiering = m->uses_tiering || m->backups || m->operations || limits->backup_interval_ms > 0;
 }
 

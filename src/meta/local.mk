@@ -20,4 +20,5 @@ PURE_LIBS += src/meta/libmeta.a
 META_LIBS = src/meta/libmeta.a src/wire/libwire.a $(CONF_LIBS)
 src_meta_libmeta_a_SOURCES += %D%/balancing.c %D%/balancing.h %D%/kafka_rule.c %D%/kafka_rule.h
 src_meta_libmeta_a_SOURCES += %D%/directories.c %D%/directories.h %D%/admin/exchange.c %D%/admin/exchange.h
+src_meta_libmeta_a_SOURCES += %D%/admin/floors.c %D%/admin/floors.h %D%/origin.c %D%/origin.h
 src_meta_libmeta_a_SOURCES += %D%/effect.c %D%/effect.h %D%/file_retention.c %D%/file_retention.h

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/vector.h"
+#include "meta/origin.h"
 #include "wire/mp.h"
 
 #define PREFIX_LEN ((int32_t)sizeof MIRROR_PATH_PREFIX - 1)
@@ -112,17 +113,24 @@ bool meta_read_topic_mirror(struct mp_reader *r, struct meta_topic *t)
 }
 
 void meta_put_mirror_topic(struct buf *b, const struct uuid *id, int32_t partitions, const char *directory,
-			   struct topic_mirror mirror)
+			   const struct meta_origin *origin, struct topic_mirror mirror)
 {
 	bool is_mirror = mirror.state != MIRROR_TOPIC_NONE;
+	bool has_origin = meta_origin_is_recorded(origin);
+	bool has_directory = directory != NULL || has_origin;
 
 	buf_init(b, TOPIC_VALUE_MAX);
-	mp_put_array(b, 3U + (directory != NULL) + 2U * is_mirror);
-	mp_put_int(b, directory ? META_TOPIC_FORMAT_DIRECTORY : META_FORMAT);
+	mp_put_array(b, 3U + has_directory + has_origin + 2U * is_mirror);
+	if (has_origin)
+		mp_put_int(b, META_TOPIC_FORMAT_ORIGIN);
+	else
+		mp_put_int(b, directory ? META_TOPIC_FORMAT_DIRECTORY : META_FORMAT);
 	mp_put_bin(b, id->b, sizeof id->b);
 	mp_put_int(b, partitions);
-	if (directory)
-		mp_put_str(b, str_of(directory));
+	if (has_directory)
+		mp_put_str(b, str_of(directory ? directory : ""));
+	if (has_origin)
+		meta_put_origin(b, origin);
 	if (!is_mirror)
 		return;
 	mp_put_int(b, mirror.state);

@@ -51,7 +51,7 @@ struct mp_reader;
 bool meta_read_topic_mirror(struct mp_reader *r, struct meta_topic *t);
 /* The value of a topic's node; b is not initialized yet. With MIRROR_TOPIC_NONE, that of an ordinary topic. */
 void meta_put_mirror_topic(struct buf *b, const struct uuid *id, int32_t partitions, const char *directory,
-			   struct topic_mirror mirror);
+			   const struct meta_origin *origin, struct topic_mirror mirror);
 
 #define MIRROR_TIME_ERROR_MS 10000	/* far more than the brokers' views of the cluster's time differ */
 

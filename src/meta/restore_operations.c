@@ -36,40 +36,6 @@ bool restore_decode_operation(struct bytes message, struct restore_operation *re
 	       ret->kept_name.len <= META_NAME_MAX;
 }
 
-/* Otherwise a consumer that kept its position would skip records which it has never read. */
-static bool restores_former_topic(const struct restore_operation *op)
-{
-	/* The records are those of another topic, or may be those of another cluster. */
-	if (!str_eq(op->name, op->topic) || !uuid_is_zero(&op->source_id))
-		return false;
-	/* The topic that had the name may be younger than the point, as one that an application has created again. */
-	if (!uuid_is_zero(&op->former_id))
-		return uuid_eq(&op->former_id, &op->source_topic_id);
-	/* Such a topic may have been deleted too. Only a request without a time means the one that was deleted last. */
-	return op->at_ms <= 0 && op->until_ms <= 0;
-}
-
-bool restore_find_prefix(const struct restore_operation *op, struct arena *arena, struct restored_prefix *ret)
-{
-	struct restore_report report;
-
-	if (op->report.len <= 0 || !restores_former_topic(op))
-		return false;
-	if (wire_decode(&wire_restore_report, 0, op->report.p, (size_t)op->report.len, arena, &report) != OK)
-		return false;
-	for (int32_t i = 0; i < report.topics_n; i++) {
-		const struct restore_report_topic *topic = &report.topics[i];
-
-		if (!topic->is_selected)
-			continue;
-		ret->leader_epoch = topic->leader_epoch;
-		ret->ends = topic->ends;
-		ret->ends_n = topic->ends_n;
-		return topic->ends_n > 0;
-	}
-	return false;
-}
-
 struct str meta_operation_path(struct str name, char room[META_PATH_MAX])
 {
 	struct text t = text_open(room, META_PATH_MAX);
@@ -121,27 +87,6 @@ bool meta_operation_is_closing(const struct meta *m, const struct meta_topic *t)
 	const struct meta_operation *node = meta_operation_by_name(m, str_of(t->name));
 
 	return node && restore_is_running(&node->op) && node->op.is_closing && uuid_eq(&node->op.former_id, &t->id);
-}
-
-int64_t meta_operation_exchanged_ms(const struct meta *m, const struct meta_topic *t)
-{
-	const struct meta_operation *node;
-
-	for (uint32_t i = 0; t->directory && (node = meta_operation_at(m, i)) != NULL; i++)
-		if (node->op.takes_back && node->op.stage == STAGE_DONE && uuid_eq(&node->op.former_id, &t->id))
-			return node->op.ended_ms;
-	return 0;
-}
-
-int64_t meta_operations_last_exchange_ms(const struct meta *m)
-{
-	const struct meta_operation *node;
-	int64_t last_ms = 0;
-
-	for (uint32_t i = 0; (node = meta_operation_at(m, i)) != NULL; i++)
-		if (node->op.takes_back && node->op.stage == STAGE_DONE)
-			last_ms = max(last_ms, node->op.ended_ms);
-	return last_ms;
 }
 
 static bool reads_topic(const struct restore_operation *op, const struct backup_topic *topic)

@@ -39,13 +39,6 @@ struct meta_operation {
 	struct restore_operation op;	/* points into the message */
 };
 
-/* The history that a restored topic shares with the former topic of its name. */
-struct restored_prefix {
-	int32_t leader_epoch;		/* the former topic's highest at the restore point */
-	const int64_t *ends;		/* by partition: the offsets at which the two histories part */
-	int32_t ends_n;
-};
-
 static inline bool restore_is_running(const struct restore_operation *op)
 {
 	return op->stage < STAGE_DONE;
@@ -55,8 +48,6 @@ static inline bool restore_is_running(const struct restore_operation *op)
 const char *restore_state_name(const struct restore_operation *op);
 /* *ret points into the message. */
 bool restore_decode_operation(struct bytes message, struct restore_operation *ret);
-/* BACKUP-22. False: the operation's topic is not known to continue a former one. ret->ends is in the arena. */
-bool restore_find_prefix(const struct restore_operation *op, struct arena *arena, struct restored_prefix *ret);
 /* name empty: that of the whole cluster. The result is in `room`. */
 struct str meta_operation_path(struct str name, char room[META_PATH_MAX]);
 
@@ -68,10 +59,6 @@ const struct meta_operation *meta_operation_by_id(const struct meta *m, const st
 const struct meta_operation *meta_operation_reserving(const struct meta *m, struct str name);
 /* BACKUP-17: whether a running one is about to exchange this topic. */
 bool meta_operation_is_closing(const struct meta *m, const struct meta_topic *t);
-/* When one has given this topic's name to another; 0: none that is still recorded has. */
-int64_t meta_operation_exchanged_ms(const struct meta *m, const struct meta_topic *t);
-/* The latest of those times, of all topics. */
-int64_t meta_operations_last_exchange_ms(const struct meta *m);
 /* BACKUP-18: a running one that needs, or may yet choose, this topic of the backup. */
 const struct meta_operation *meta_operation_reading(const struct meta *m, const struct backup_topic *topic);
 /* BACKUP-18: the sequence from which on no point may expire; INT64_MAX: the operation holds none. */

@@ -11,7 +11,7 @@
 #include "meta/level.h"
 #include "meta/links.h"
 #include "meta/mirrors.h"
-#include "meta/restore_operations.h"
+#include "meta/origin.h"
 #include "meta/tiers.h"
 #include "wire/mp.h"
 
@@ -31,6 +31,7 @@ static void topic_free(struct meta_topic *t)
 	mem_free(t->directory);
 	mem_free(t->parts);
 	mem_free((void *)(uintptr_t)t->mirror.record.p);
+	mem_free((void *)(uintptr_t)t->origin.ends.p);
 	mem_free(t);
 }
 
@@ -337,12 +338,15 @@ static int apply_topic(struct meta *m, struct str name, const struct meta_change
 	mp_array(&r);
 	int64_t format = mp_int(&r);
 
-	if (!r.bad && format != META_FORMAT && format != META_TOPIC_FORMAT_DIRECTORY)
+	if (!r.bad && (format < META_FORMAT || format > META_TOPIC_FORMAT_ORIGIN))
 		return E_VERSION;
 	struct bytes id = mp_bin(&r);
 	int64_t parts = mp_int(&r);
-	struct str directory = format == META_TOPIC_FORMAT_DIRECTORY ? mp_str(&r) : STR("");
+	struct str directory = format >= META_TOPIC_FORMAT_DIRECTORY ? mp_str(&r) : STR("");
+	struct meta_origin origin = { .ends = { NULL, 0 } };
 
+	if (format == META_TOPIC_FORMAT_ORIGIN)
+		origin = meta_read_origin(&r);
 	if (!meta_directory_is_valid(directory))
 		return E_BAD;
 	if (r.bad || id.len != 16 || parts < 0 || parts > 1000000 || name.len > META_NAME_MAX)
@@ -353,6 +357,7 @@ static int apply_topic(struct meta *m, struct str name, const struct meta_change
 	if (t->version >= 0 && memcmp(t->id.b, id.p, 16) != 0)
 		replace_topic(m, t, (int32_t)parts);
 	meta_set_directory(m, t, directory);
+	meta_set_origin(m, t, origin);
 	memcpy(t->id.b, id.p, 16);
 	t->version = c->version;
 	parts_grow(t, (int32_t)parts);
@@ -427,7 +432,7 @@ static int apply_part(struct meta *m, struct str name, struct str number, const 
 
 	if (r.bad)
 		return E_BAD;
-	if (format < META_FORMAT || format > META_PART_FORMAT_COPIES)
+	if (format < META_FORMAT || format > META_PART_FORMAT_FLOOR)
 		return E_VERSION;
 	v.leader = (int32_t)mp_int(&r);
 	v.leader_epoch = (int32_t)mp_int(&r);
@@ -444,9 +449,11 @@ static int apply_part(struct meta *m, struct str name, struct str number, const 
 		v.committed_end = mp_int(&r);
 		v.committed_epoch = (int32_t)mp_int(&r);
 	}
-	if (format == META_PART_FORMAT_COPIES)
+	if (format >= META_PART_FORMAT_COPIES)
 		copies_read(&r, &v);
-	if (r.bad)
+	if (format == META_PART_FORMAT_FLOOR)
+		v.offset_floor = mp_int(&r);
+	if (r.bad || v.offset_floor < 0 || v.offset_floor > META_FLOOR_MAX)
 		return E_BAD;
 	struct meta_topic *t = topic_make(m, name);
 

@@ -6,13 +6,13 @@
  * format number 1):
  *
  *   /topics                         changed with each create, so that creators see each other
- *   /topics/<name>                  [1, id, partitions]; mirrors.h and directories.h have the longer forms
+ *   /topics/<name>                  [1, id, partitions]; mirrors.h, directories.h and origin.h have longer forms
  *   /topics/<name>/<p>              [1, leader, leader epoch, partition epoch, [replicas], [isr], [elr]]
  *                                   or [2, the same, min_isr, synced, [last known elr], [reported], longest,
  *                                   longest end, lost directory, adding, removing] unless all of those have their
  *                                   defaults; 3 adds the longest epoch, and may add the committed end and epoch;
  *                                   4 adds whether there is a longest epoch, those three, the durable copies,
- *                                   [former] and the successor or -1
+ *                                   [former] and the successor or -1; 5 adds the offset floor
  *   /config/topics/<name>           [1, [name, value, name, value ...]]
  *   /config/brokers/<id>|default    the same
  *   /config/brokers/configuration   the same, by the control plane; see META_CONFIGURATION
@@ -63,9 +63,12 @@
 #define META_REPLICAS_MAX 16
 #define META_FORMAT 1
 #define META_TOPIC_FORMAT_DIRECTORY 2	/* of a topic's node; from level 7 */
+#define META_TOPIC_FORMAT_ORIGIN 3	/* the same with its origin; from level 9 */
 #define META_PART_FORMAT 2		/* of a partition's node */
 #define META_PART_FORMAT_EPOCH 3	/* the same with longest_epoch */
 #define META_PART_FORMAT_COPIES 4	/* the same with durable_copies, former and successor; from level 5 */
+#define META_PART_FORMAT_FLOOR 5	/* the same with offset_floor; from level 9 */
+#define META_FLOOR_MAX (INT64_C(1) << 42)	/* a gap takes a segment for each 2^31 offsets */
 #define META_NAME_MAX 249
 #define META_PATH_MAX 320
 #define META_ENDPOINTS_MAX 16
@@ -104,6 +107,7 @@ struct meta_part {
 	/* After a restore: the highest high watermark that was reported, and the last epoch of that replica. */
 	int32_t committed_epoch;
 	int64_t committed_end;
+	int64_t offset_floor;		/* no new record gets a lower offset (meta/admin/floors.h) */
 	struct uuid lost_directory;	/* not zero: the last copy is in this log directory */
 	uint16_t adding, removing;	/* by a reassignment under way; bit i stands for replicas.v[i] */
 	int32_t version;		/* of the node; -1: not there yet */
@@ -124,6 +128,11 @@ struct meta_hosted {			/* the agent's counts of partitions; see struct agent */
 	uint32_t pending, fresh, unhosted, reviewed, movable, lost;
 };
 
+struct meta_origin {			/* origin.h */
+	struct topic_origin facts;
+	struct bytes ends;		/* for origin_end_at() */
+};
+
 struct meta_topic {
 	uint32_t unsettled_rank;	/* index + 1 in meta.unsettled; 0: it is settled */
 	uint32_t base_rank;		/* index + 1 in the last full image; 0: it has changed since */
@@ -138,6 +147,7 @@ struct meta_topic {
 	struct image_conf conf;		/* resolved settings, if conf_stamp is the mirror's */
 	uint64_t conf_stamp;
 	struct topic_mirror mirror;	/* its record is owned */
+	struct meta_origin origin;	/* as recorded; its ends are owned */
 };
 
 struct meta_conf {			/* the dynamic settings of one resource */
@@ -243,6 +253,7 @@ struct meta {
 	uint32_t topics_n, topics_cap;
 	struct meta_topic **renamed;	/* those whose directory does not tell their name */
 	uint32_t renamed_n;
+	int64_t last_exchange_ms;	/* in the origins that have been applied */
 	struct meta_conf **confs;
 	uint32_t confs_n, confs_cap;
 	struct meta_broker *brokers;	/* sorted by id */

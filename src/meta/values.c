@@ -22,6 +22,8 @@ static void put_ids(struct buf *b, const struct meta_ids *v)
 /* The oldest one that can hold it. */
 static int part_format(const struct meta_part *p)
 {
+	if (p->offset_floor > 0)
+		return META_PART_FORMAT_FLOOR;
 	if (p->durable_copies > 0 || p->hands_over)
 		return META_PART_FORMAT_COPIES;
 	if (p->min_isr <= 1 && !p->synced && p->last_known_elr.n == 0 && uuid_is_zero(&p->lost_directory) &&
@@ -46,8 +48,8 @@ void meta_put_part(struct buf *b, const struct meta_part *p)
 	int format = part_format(p);
 	bool plain = format == META_FORMAT, has_committed = p->has_longest_epoch && p->committed_end > 0;
 
-	if (format == META_PART_FORMAT_COPIES)
-		mp_put_array(b, 23);
+	if (format >= META_PART_FORMAT_COPIES)
+		mp_put_array(b, format == META_PART_FORMAT_FLOOR ? 24 : 23);
 	else
 		mp_put_array(b, plain ? 7 : 16u + p->has_longest_epoch + 2u * has_committed);
 	mp_put_int(b, format);
@@ -68,8 +70,10 @@ void meta_put_part(struct buf *b, const struct meta_part *p)
 	mp_put_bin(b, p->lost_directory.b, 16);
 	mp_put_int(b, p->adding);
 	mp_put_int(b, p->removing);
-	if (format == META_PART_FORMAT_COPIES) {
+	if (format >= META_PART_FORMAT_COPIES) {
 		put_copies(b, p);
+		if (format == META_PART_FORMAT_FLOOR)
+			mp_put_int(b, p->offset_floor);
 		return;
 	}
 	if (p->has_longest_epoch)

@@ -218,9 +218,27 @@ static bool keeps_former_positions(void)
 	return world.history == HISTORY_RESTORED && world.histories_n == 1 && world.seed % 2 == 0;
 }
 
+/* FLOOR-1 */
+static void leave_gap(struct log *log, int64_t floor)
+{
+	uint8_t batch[BATCH_MARKER_BYTES];
+
+	if (log->end + 1 < floor) {
+		batch_make_gap(batch, log->end, (int32_t)(floor - 1 - log->end), get_epoch(log));
+		append_batch(log, batch, BATCH_HEAD, 0);
+	}
+	if (log->end < floor) {
+		batch_marker(batch, log->end, get_epoch(log), PRODUCERS, 0, BATCH_COMMIT, 0, START_WALL_MS);
+		append_batch(log, batch, sizeof batch, 0);
+	}
+}
+
 /* As a restore does, it aborts the transactions that were open at the point. */
 static void cut_log(struct log *log, int64_t point_ms, bool is_restore)
 {
+	bool has_floors = world.seed % 7 >= 5;	/* the feature level for them */
+	int64_t floor = has_floors ? log->end : 0;
+
 	while (log->batches_n > 0 && log->batches[log->batches_n - 1].written_ms > point_ms) {
 		log->end = log->batches[log->batches_n - 1].head.base_offset;
 		remove_batch(log, log->batches_n - 1, false);
@@ -261,6 +279,8 @@ static void cut_log(struct log *log, int64_t point_ms, bool is_restore)
 		}
 		end_transaction(log, t, false);
 	}
+	leave_gap(log, floor);
+	log->gap = (struct offset_gap){ cut, is_restore ? floor : 0 };
 	/* A restored topic's records below its start are no longer told from those that were cut off. */
 	for (size_t id = 0; id < world.records_n; id++)
 		world.records[id].is_gone |= world.records[id].has_expired;
@@ -373,7 +393,8 @@ static int list_offsets(struct source *source, int64_t time_ms, struct offset_qu
 
 		q->has_failed = !log;
 		if (log)
-			*q = (struct offset_query){ q->partition, find_offset(log, time_ms), get_epoch(log), false };
+			*q = (struct offset_query){ q->partition, find_offset(log, time_ms), get_epoch(log),
+						    .gap = log->gap };
 		else
 			err = E_IO;
 	}

@@ -96,6 +96,7 @@ struct log {
 	size_t epochs_n;
 	int64_t start, end;
 	int64_t offline_until_ms;
+	struct offset_gap gap;		/* as in the topic's origin */
 	int32_t former_epoch;		/* by BACKUP-22, the epochs near this one */
 	int64_t former_end;		/* end at this offset or later */
 };

@@ -11,7 +11,7 @@
 
 void history_clear(struct partition *p)
 {
-	p->committed = p->log_start = 0;
+	p->committed = p->log_start = p->floor = 0;
 	p->last_epoch = -1;
 	p->unclean_epoch = 0;
 	p->outdated_replicas = 0;
@@ -71,12 +71,24 @@ static void check_gap(struct partition *p, int64_t from, int64_t to, const char 
 	for (int64_t offset = from; offset < to; offset++) {
 		if (offset == p->committed && offset < p->given_up_below)	/* a repair has left the offset empty */
 			append_record(p, RECORD_ABORT_MARKER, witness);
+		else if (offset < p->floor && offset >= p->given_up_below)
+			history_check(p, offset, RECORD_ABORT_MARKER, invariant, witness);
 		else if (record_may_be_compacted(p, offset))
 			count(compacted_records);
 		else if (offset >= p->given_up_below && (!p->topic->compacted || offset >= p->log_start))
 			violation(invariant, "%s: %s continues at offset %lld instead of %lld", witness, p->name,
 				  (long long)to, (long long)offset);
 	}
+}
+
+/* OFFSET-ONCE */
+static void check_floor(const struct partition *p, const struct batch_head *header, const char *witness)
+{
+	if (header->records == 0 || (header->attributes & BATCH_CONTROL))
+		return;
+	if (header->base_offset < p->floor && header->leader_epoch > p->floor_epoch)
+		violation("OFFSET-ONCE", "%s: a new record of %s has offset %lld, and the lost ones had reached %lld",
+			  witness, p->name, (long long)header->base_offset, (long long)p->floor);
 }
 
 int64_t history_check_batches(struct partition *p, struct bytes batches, int64_t from, int64_t to,
@@ -91,6 +103,7 @@ int64_t history_check_batches(struct partition *p, struct bytes batches, int64_t
 		struct batch_records records;
 		struct batch_record r;
 
+		check_floor(p, &header, witness);
 		batch_records_init(&records, &header, batch + BATCH_HEAD, header.bytes - BATCH_HEAD);
 		while (batch_records_next(&records, &r) == OK) {
 			if (r.offset < from || r.offset >= to)

@@ -95,6 +95,7 @@
 	X(forced_quorums, "quorums restored by force") X(copied_quorums, "quorums restored as plain copies") \
 	X(lost_topics, "topics lost by a restore") X(claimed_replicas, "unlisted replicas claimed") \
 	X(restored_clusters, "restores of all directories") X(old_directories, "old log directories put back") \
+	X(offset_floors, "offset floors after a loss") \
 	X(unclean_elections, "unclean elections with a loss") X(given_up_records, "records given up by the operator") \
 	X(second_histories, "second histories let in") X(histories_set_aside, "  replicas set aside") \
 	X(repeated_restores, "restores soon after another") X(clock_steps, "steps of one clock") \
@@ -270,6 +271,8 @@ struct partition {
 	int32_t last_epoch;		/* the highest that any broker led in; -1: none */
 	struct { int32_t epoch, broker_id; } leaders[EPOCHS_MAX];
 	uint32_t n_leaders;
+	int64_t floor;			/* its offset floor, */
+	int32_t floor_epoch;		/* and the last leader epoch before that was raised */
 	int32_t unclean_epoch;		/* of the last unclean election; 0: there was none */
 	uint32_t outdated_replicas;	/* by that election: a bit for each broker */
 };

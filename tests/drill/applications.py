@@ -20,7 +20,7 @@ PRODUCERS = "producer", "idempotent", "transactions"
 IDEMPOTENT_BY_DEFAULT = "Java", "franz-go", "kafka-python"
 ACKS_1_BY_DEFAULT = "Sarama", "aiokafka"
 TITLES = {"idempotent": "idempotent producer", "transactions": "transactional producer", "kip848": "KIP-848 consumer",
-          "share": "share consumer", "streams": "Streams"}
+          "share": "share consumer", "streams": "Streams", "checkpointing": "consumer with its own offsets"}
 
 
 def holds_within(seconds, check, interval_s=0.2):

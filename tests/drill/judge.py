@@ -9,6 +9,7 @@ import time
 
 from applications import ACKS_1_BY_DEFAULT, ORDERS, PARTITIONS, TIMEOUT_S, TOPICS, Application, holds_within
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, TopicPartition
+from libraries import DEBIAN_LIBRDKAFKA
 
 
 class Effect(enum.Enum):
@@ -190,6 +191,13 @@ class Judge:
 
     def start_newcomers(self):
         self.apps.start(self.newcomers)
+
+    def start_checkpointing(self):
+        """A consumer of ORDERS that keeps its own offsets, for this operation. It has read new records afterwards."""
+        app = Application(DEBIAN_LIBRDKAFKA, "checkpointing", ORDERS, is_new=True)
+        self.newcomers.append(app)
+        self.apps.start([app])
+        assert not self.find_stuck([app])
 
     def stop(self, apps):
         self.stopped.update(apps)

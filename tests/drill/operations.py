@@ -420,6 +420,7 @@ def take_back(drill):
     at, numbers = wait_for_restore_point(drill)
     command = "topics", "restore", ORDERS, "--at", at, "--keep-as", "orders-bad"
     drill.begin(newcomers_read=[PAYMENTS])
+    drill.judge.start_checkpointing()
     preview = moldau(*command, "--dry-run", "--output", "json", check=False)
     # These would be obstacles. Any other client keeps running unless the preview names it.
     obstacles = "consumer", "kip848", "streams", "transactions"

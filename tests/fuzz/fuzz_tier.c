@@ -95,6 +95,8 @@ static void use_backup(const uint8_t *p, size_t n)
 	uint32_t crc;
 
 	(void)backup_key_parse(&(struct uuid){ { 0 } }, (struct str){ (const char *)p, (int32_t)n }, &key);
+	if (meta_apply(m, &(struct meta_change){ .path = STR("/topics/t"), .value = { p, (int32_t)n } }) == OK)
+		must(meta_topic(m, STR("t"))->origin.ends.len % ORIGIN_END_BYTES == 0);
 	if (meta_apply(m, &(struct meta_change){ .path = STR(META_BACKUP_PATH), .value = { p, (int32_t)n } }) == OK)
 		must(meta_backup_find(m, STR(META_BACKUP_PATH)) != NULL);
 	if (meta_apply(m, &(struct meta_change){ .path = STR(META_OPERATIONS_PATH "/t"),

@@ -107,7 +107,7 @@ static void set_restoring(bool restores)
 		return;
 	note("operator: %s to restore topic %s", restores ? "begins" : "ceases", t->name);
 	snprintf(path, sizeof path, "/topics/%s", t->name);
-	meta_put_mirror_topic(&value, &t->id, t->parts_n, NULL, (struct topic_mirror){
+	meta_put_mirror_topic(&value, &t->id, t->parts_n, NULL, &t->origin, (struct topic_mirror){
 		restores ? MIRROR_TOPIC_RESTORING : MIRROR_TOPIC_NONE, { (const uint8_t *)"r", 1 } });
 	metadata_write(str_of(path), bytes_of_buf(&value), t->version + 1);
 	buf_release(&value);

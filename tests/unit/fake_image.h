@@ -20,7 +20,8 @@ struct fi_topic {
 	uint32_t slot[FI_PARTS];
 	int32_t leader[FI_PARTS];
 	int32_t epoch;
-	bool internal;
+	int64_t offset_floor;
+	bool internal, is_sealed;
 	bool followed;			/* by broker 2 */
 };
 
@@ -84,7 +85,7 @@ void image_topic_at(const struct image *im, uint32_t idx, struct image_topic *re
 	const struct fi_topic *t = &im->t[idx];
 
 	*ret = (struct image_topic){ .name = str_of(t->name), .id = t->id, .internal = t->internal,
-		.partitions = t->partitions, .conf = t->conf, .first = idx };
+		.partitions = t->partitions, .conf = t->conf, .first = idx, .is_sealed = t->is_sealed };
 }
 
 struct str image_dead_letters_prefix(const struct image *im)
@@ -131,7 +132,8 @@ bool image_part(const struct image *im, const struct image_topic *t, int32_t par
 		partition = FI_PARTS - 1;
 	*ret = (struct image_part){ .leader = f->leader[partition], .leader_epoch = f->epoch,
 		.slot = f->slot[partition], .replicas = fi_self, .isr = fi_self, .elr = fi_self,
-		.replicas_n = 1 + f->followed, .isr_n = 1 + f->followed };
+		.replicas_n = 1 + f->followed, .isr_n = 1 + f->followed,
+		.index = partition, .offset_floor = f->offset_floor };
 	return true;
 }
 

@@ -19,7 +19,7 @@ from harness.replicas import COMPACTED, SETTINGS, compact_away, move
 from harness.replicated import ReplicatedCluster
 from harness.sharewire import COPY, LETTER_TOPIC, LETTERS_ENABLED, REJECT, Member, configure, read_letters
 from harness.tiered.backups import as_json, destroy, outcome, produce, read, store_of, wait_backed_up
-from harness.tiered.restores import ALL, GOOD, hide_records, now, put_back, restores, wait_downloading
+from harness.tiered.restores import ALL, GOOD, differences, hide_records, now, put_back, restores, wait_downloading
 
 WITHOUT_GATES = f"{BUILD}/releases/fe7ed5b8/build"
 WITHOUT_BUDGET = f"{BUILD}/releases/e36c8fc1/build"
@@ -354,6 +354,36 @@ def test_a_take_back_of_release_0_6_0_ends_after_the_upgrade(tmp_path):
         finalize(cluster)
         cluster.moldau(*again)
         assert (read(cluster, "cancelled"), read(cluster, "cancelled-before-restore")) == (GOOD, ALL)
+
+
+def test_a_take_back_of_release_0_8_0_keeps_its_origin_and_gaps_wait_for_finalize(tmp_path):
+    def take_back(kept):
+        report = as_json(cluster, "topics", "restore", "orders", "--at", right, "--yes", "--keep-as", kept)
+        produce(cluster, "orders", [b"new"])
+        return differences(report), read(cluster, "orders")
+
+    with hosts(WITHOUT_GATES, store_settings(tmp_path) | {"backup.interval.ms": 500}) as cluster:
+        cluster.store = tmp_path
+        cluster.create_topic("orders")
+        produce(cluster, "orders", [b"payload"] * 2)
+        wait_backed_up(cluster)
+        right = now()
+        produce(cluster, "orders", [b"bad payload"] * 8)
+        assert take_back("first")[1] == [*GOOD, (2, b"new")]
+        for number in 1, 2, 3:
+            restart_quorum_node(cluster, number, BUILD)
+            restart_broker(cluster, number, BUILD)
+        with Connection(cluster.bootstrap.split(",")[0]) as connection:
+            topic, = connection.call("Metadata", 12, topics=[{"name": "orders"}], with_origins=True)["topics"]
+        assert topic["restored_ends"] == topic["gap_ends"] == [2]
+        kinds, records = take_back("second")
+        assert "offsets_reused" in kinds and records == [*GOOD, (2, b"new")]
+        for build in WITHOUT_GATES, BUILD:
+            restart_broker(cluster, 1, build)
+        finalize(cluster)
+        wait_backed_up(cluster)
+        kinds, records = take_back("third")
+        assert "offset_gap" in kinds and records == [*GOOD, (10, b"new")]
 
 
 def test_streams_groups_wait_for_finalize():

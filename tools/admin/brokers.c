@@ -5,11 +5,12 @@
 #include "base/conf.h"
 #include "cluster_admin.h"
 #include "controller/loss.h"
-#include "tools/backup/session.h"
+#include "tools/backup/lost_ends.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
 #define BROKERS_MAX 63			/* cli.h: words of a line */
+#define OFFSETS_TOPIC "__consumer_offsets"
 #define LOSS_ROUNDS 20
 #define LOSS_ROUND_US 200000
 
@@ -193,6 +194,37 @@ static int bring_online(struct command *x, struct loss *loss, const json_t *anno
 	return CLI_FAILED;
 }
 
+static bool has_offline_groups(const struct survey *s)
+{
+	for (const struct survey_partition *p = s->partitions; p < array_end(s->partitions, s->partitions_n); p++) {
+		const struct survey_broker *leader = survey_find_broker(s, p->leader);
+
+		if (str_is(p->topic, OFFSETS_TOPIC) && !(leader && leader->alive))
+			return true;
+	}
+	return false;
+}
+
+/* The groups' offsets show how far the other partitions had got, so their own partitions come back first. */
+static int bring_groups_online(struct command *x, struct loss *loss, const json_t *announced)
+{
+	json_t *of_groups = json_array();
+
+	for (size_t i = 0; i < json_array_size(announced); i++) {
+		json_t *entry = json_array_get(announced, i);
+
+		if (strcmp(json_string_value(json_object_get(entry, "topic")), OFFSETS_TOPIC) == 0)
+			json_array_append(of_groups, entry);
+	}
+	int status = cli_has(x->cli, "dry-run") ? CLI_OK : bring_online(x, loss, of_groups);
+	bool has_others = json_array_size(announced) > json_array_size(of_groups);
+
+	if (status == CLI_OK && has_others && has_offline_groups(&x->survey))
+		fputs("Warning: some groups have no coordinator, so their offsets are not known.\n", stderr);
+	json_decref(of_groups);
+	return status;
+}
+
 static int accept_loss(struct command *x)
 {
 	struct loss loss = { .broker = x->ids[0], .is_gone = cli_has(x->cli, "gone"),
@@ -212,8 +244,14 @@ static int accept_loss(struct command *x)
 		printf("The last restore point before the loss has records that later ones lack. "
 		       "`moldau topics restore TOPIC --at %s --as NEW` brings them back.\n",
 		       backup_time(point_ms, time));
-	int status = dry_run ? CLI_OK : bring_online(x, &loss, given_up);
+	int status = bring_groups_online(x, &loss, given_up);
 
+	/* The other partitions come back even if those of the groups have not. */
+	lost_ends_protect(x->client, x->cli, given_up, point_ms > 0);
+	int others_status = dry_run ? CLI_OK : bring_online(x, &loss, given_up);
+
+	if (status == CLI_OK)
+		status = others_status;
 	if (cli_json(x->cli))
 		cli_print_json(json_pack("{sb sO so*}", "dry_run", dry_run, "partitions", given_up, "point_ms",
 					 point_ms > 0 ? json_integer(point_ms) : NULL),

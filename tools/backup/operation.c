@@ -517,7 +517,8 @@ static int review_repetition(struct command *cmd, bool *ret_is_resumed)
 	bool is_fixed = q->time_option.len > 0 && q->at_ms == cmd->op.at_ms && q->until_ms == cmd->op.until_ms;
 	struct restore_report report;
 	bool is_unchanged = decode_report(cmd, cmd->op.report, &report) &&
-			    count_present_offsets(cmd->k, q->name.p) == find_selected(&report)->offsets;
+			    count_present_offsets(cmd->k, q->name.p) ==
+				    find_selected(&report)->offsets + find_selected(&report)->gap_offsets;
 
 	if (is_unchanged && (!is_fixed || is_kept_name_taken(cmd)))
 		return CLI_OK;
@@ -531,9 +532,26 @@ static int review_repetition(struct command *cmd, bool *ret_is_resumed)
 	return send_request(cmd, true, ret_is_resumed);
 }
 
+/* An earlier release would ignore the option. */
+static int check_bump(const struct command *cmd)
+{
+	const struct describe_backup_request request = { .is_current = false };
+	struct describe_backup_response state;
+	int16_t code;
+	int status = call(cmd->k, KAFKA_DESCRIBE_BACKUP, &request, &state, &code);
+
+	if (status != CLI_OK || code != KAFKA_NONE || state.has_floors)
+		return status;
+	return backup_print_error(WHAT, STR("the cluster's feature level is too low for --bump-offsets"),
+				  STR("Upgrade all its nodes, and run `moldau upgrade finalize`."));
+}
+
 static int run_start(struct command *cmd)
 {
 	bool is_resumed = false;
+
+	if (cmd->request.offset_bump > 0 && check_bump(cmd) != CLI_OK)
+		return CLI_FAILED;
 	int status = send_request(cmd, true, &is_resumed);
 
 	if (status == CLI_OK && is_resumed && cmd->op.stage == STAGE_DONE)
@@ -591,6 +609,7 @@ static bool read_request(struct command *cmd, const char *topic)
 		.kept_name = str_of(cli_value(c, "keep-as", "")),
 		.replaces_running = cli_has(c, "replace"),
 		.reviews_repetition = true,
+		.offset_bump = backup_read_bump_option(c),
 	};
 	os_random(&cmd->request.id, sizeof cmd->request.id);
 	/* An empty name would mean the whole cluster. */

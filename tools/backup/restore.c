@@ -17,6 +17,7 @@ static const struct cli_option options[] = {
 	{ "force", false, NULL, "do not wait for the original to stop; with --topic, fence its clients" },
 	{ "accept-loss", false, NULL, "go on without the records of missing or damaged objects" },
 	{ "accept-shorter-retention", false, NULL, "go on although this cluster keeps its backup for less long" },
+	{ "bump-offsets", true, "N", "new records begin so many offsets after the last that the backup knows" },
 	{ "topic", true, "NAME", "only this topic, also a deleted one, into a running cluster" },
 	{ "as", true, "NEW", "with --topic: under this name" },
 	{ "until", true, "TIME", "with --topic: without later records; ISO 8601, or such as 15m for that long ago" },
@@ -44,6 +45,8 @@ static const char *find_usage_error(const struct cli *c)
 	for (size_t i = 0; i < sizeof of_operations / sizeof *of_operations && backup_names_store(c); i++)
 		if (cli_has(c, of_operations[i]))
 			return "that option is for a restore that the cluster carries out: leave --config out";
+	if (cli_has(c, "topic") && cli_has(c, "bump-offsets"))
+		return "--bump-offsets is for a whole cluster; a single topic gets its gap without it";
 	if (cli_has(c, "log-dir") && !backup_names_store(c))
 		return "--log-dir needs --config";
 	if (cli_has(c, "force") && (cli_has(c, "clone") || (cli_has(c, "topic") && backup_names_store(c))))
@@ -155,6 +158,7 @@ static int restore_by_command(const struct cli *c)
 		.key = session.key,
 		.topic = cli_value(c, "topic", NULL),
 		.new_name = cli_value(c, "as", NULL),
+		.offset_bump = backup_read_bump_option(c),
 		.is_clone = cli_has(c, "clone"),
 		.is_forced = cli_has(c, "force"),
 		.accepts_loss = cli_has(c, "accept-loss"),

@@ -233,6 +233,11 @@ bool backup_read_source_option(const struct cli *c, struct uuid *ret)
 	return false;
 }
 
+int64_t backup_read_bump_option(const struct cli *c)
+{
+	return cli_number(c, "bump-offsets", 0, 0, INT32_MAX);
+}
+
 int backup_print_error(const char *what, struct str detail, struct str hint)
 {
 	cli_error(what, NULL, NULL);

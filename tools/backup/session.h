@@ -40,6 +40,8 @@ int backup_call_reader(struct kc *k, int16_t key, const void *request, void *res
 int64_t backup_ask_for_point(struct kc *k);
 /* False after a message: --from is no id. Without it, *ret is zero. */
 bool backup_read_source_option(const struct cli *c, struct uuid *ret);
+/* The value of --bump-offsets, or 0. It exits like cli_number(). */
+int64_t backup_read_bump_option(const struct cli *c);
 /* To stderr. A line is repeated only to say that nothing moves. */
 void backup_show_progress(struct backup_session *session, const char *line);
 /* Sets source->id: by --from, or `own` if the store has that, or the only one. own may be NULL. */

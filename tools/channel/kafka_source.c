@@ -122,6 +122,16 @@ void kafka_source_end_call(struct call *call)
 
 /* ---- the topic ---- */
 
+static void take_origin(struct kafka_source *source, const struct metadata_response_metadata_response_topic *topic)
+{
+	int32_t n = min(topic->restored_ends_n, topic->gap_ends_n);
+
+	source->restored_from = topic->restored_from;
+	for (int32_t p = 0; p < n && p < topic->partitions_n; p++)
+		source->leaders[p].gap = (struct offset_gap){ max(topic->restored_ends[p], 0),
+							      max(topic->gap_ends[p], 0) };
+}
+
 static int take_leaders(struct kafka_source *source, const struct metadata_response *response, char *why)
 {
 	const struct metadata_response_metadata_response_topic *topic = response->topics;
@@ -136,13 +146,14 @@ static int take_leaders(struct kafka_source *source, const struct metadata_respo
 	source->leaders_n = (size_t)topic->partitions_n;
 	vector_resize(source->leaders, source->leaders_n);
 	for (size_t i = 0; i < source->leaders_n; i++)
-		source->leaders[i] = (struct leader){ KAFKA_NO_NODE, -1 };
+		source->leaders[i] = (struct leader){ KAFKA_NO_NODE, .epoch = -1 };
 	for (int32_t i = 0; i < topic->partitions_n; i++) {
 		const struct metadata_response_metadata_response_partition *p = &topic->partitions[i];
 
 		if (p->partition_index >= 0 && p->partition_index < topic->partitions_n && p->leader_id >= 0)
-			source->leaders[p->partition_index] = (struct leader){ p->leader_id, p->leader_epoch };
+			source->leaders[p->partition_index] = (struct leader){ p->leader_id, .epoch = p->leader_epoch };
 	}
+	take_origin(source, topic);
 	return OK;
 }
 
@@ -157,6 +168,7 @@ static int describe_topic(struct source *port, struct topic_description *ret, ch
 	request.topics = &topic;
 	request.topics_n = 1;
 	request.allow_auto_topic_creation = false;
+	request.with_origins = true;
 	kafka_source_start_call(source, &call, (struct kafka_route){ KAFKA_ROUTE_ANY, .node = KAFKA_NO_NODE },
 				(struct kafka_request){ KAFKA_METADATA, METADATA_VERSION, &request,
 							.timeout_ms = CALL_TIMEOUT_MS });
@@ -222,7 +234,8 @@ static int finish_listing(struct listing *listing, struct offset_query **by_part
 			err = kafka_source_explain_code(p->error_code, why);
 		else if (p->offset >= 0 || time_ms >= 0)
 			*by_partition[index] = (struct offset_query){ p->partition_index, max(p->offset, -1),
-								      source->leaders[index].epoch, false };
+								      source->leaders[index].epoch, false,
+								      source->leaders[index].gap };
 	}
 	kafka_source_end_call(&listing->call);
 	mem_free(listing->topic.partitions);
@@ -317,9 +330,10 @@ static int take_restored_ends(struct call *call, const struct uuid *original, in
 	return topic ? OK : E_NOENT;
 }
 
-static int find_restore(struct source *port, const struct uuid *original, int64_t *ret_ends, size_t n, char *why)
+/* Brokers of release 0.8.0 name no origin, and tell the ends only to those who may describe the cluster. */
+static int ask_for_operation(struct kafka_source *source, const struct uuid *original, int64_t *ret_ends, size_t n,
+			     char *why)
 {
-	struct kafka_source *source = (struct kafka_source *)port;
 	struct describe_restores_request request = { str_of(source->topic) };
 	struct call call;
 
@@ -335,6 +349,19 @@ static int find_restore(struct source *port, const struct uuid *original, int64_
 		err = take_restored_ends(&call, original, ret_ends, n);
 	kafka_source_end_call(&call);
 	return err;
+}
+
+static int find_restore(struct source *port, const struct uuid *original, int64_t *ret_ends, size_t n, char *why)
+{
+	struct kafka_source *source = (struct kafka_source *)port;
+
+	if (uuid_is_zero(&source->restored_from))
+		return ask_for_operation(source, original, ret_ends, n, why);
+	if (!uuid_eq(&source->restored_from, original))
+		return E_NOENT;
+	for (size_t p = 0; p < n; p++)
+		ret_ends[p] = p < source->leaders_n ? source->leaders[p].gap.start : 0;
+	return OK;
 }
 
 /* ---- opening ---- */

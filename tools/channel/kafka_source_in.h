@@ -11,6 +11,7 @@
 struct leader {
 	int32_t node;			/* KAFKA_NO_NODE: the partition has none */
 	int32_t epoch;
+	struct offset_gap gap;
 };
 
 struct kafka_source {
@@ -25,6 +26,7 @@ struct kafka_source {
 	struct kafka_route coordinator;
 
 	struct uuid topic_id;
+	struct uuid restored_from;	/* zero: the brokers name no origin */
 	struct leader *leaders;		/* by partition */
 	size_t leaders_n;
 

@@ -480,6 +480,8 @@ int clusters_restore(const struct clusters_command *cmd)
 
 	if (status == CLI_OK && !(request = build_restore_request(cmd, record_get(backup, "clusterArn") != NULL)))
 		status = CLI_USAGE;
+	if (status == CLI_OK && cli_has(cmd->cli, "bump-offsets"))
+		json_object_set_new(request, "bumpOffsets", json_integer(backup_read_bump_option(cmd->cli)));
 	if (status == CLI_OK)
 		status = choose_time(cmd, id, &at_ms);
 	if (status == CLI_OK)

@@ -56,6 +56,8 @@ static bool reaches_other_tenant(struct control *x, const struct uuid *backup_id
 		return false;
 	if (q->step == RESTORE_EXCHANGE || q->step == RESTORE_ABANDON || q->step == RESTORE_POSITIONS)
 		return false;
+	if (q->step == RESTORE_FLOORS || q->step == RESTORE_FENCE)
+		return false;
 	if (q->step != RESTORE_TOPIC)
 		return q->step != RESTORE_RELEASE && q->step != RESTORE_REMOVE;
 	return q->download.len > 0 &&

@@ -2,6 +2,7 @@
 #include "broker/worker/append.h"
 
 #include "broker/latency.h"
+#include "broker/worker/floor.h"
 #include "broker/worker/txn_verify.h"
 #include "broker/worker/worker.h"
 
@@ -67,6 +68,18 @@ static void wake(struct worker *w, const struct part_conf *conf, uint64_t mask, 
 	worker_wake_mask(w, mask, slot);
 }
 
+static int append_gathered(struct worker *w, const struct append *first, int n, struct part_appended *ret)
+{
+	uint64_t wake_mask;
+	int err = floor_reach(w, first, &wake_mask);
+
+	if (err == OK)
+		err = part_append(w->env->table, first->slot, &first->topic_id, first->partition, first->epoch,
+				  &first->conf, w->append_v, n, worker_time_ms(w), ret);
+	ret->wake_mask |= wake_mask;
+	return err;
+}
+
 /* Our own answers go before the others are woken (P9). */
 static void run_slot(struct worker *w, uint32_t slot)
 {
@@ -78,8 +91,7 @@ static void run_slot(struct worker *w, uint32_t slot)
 		struct part_conf conf = first->conf;
 		int n = gather(w, ws);
 		uint64_t began_us = worker_now_us(w);
-		int err = part_append(w->env->table, slot, &first->topic_id, first->partition, first->epoch, &conf,
-				      w->append_v, n, worker_time_ms(w), &ret);
+		int err = append_gathered(w, first, n, &ret);
 		uint64_t ended_us = worker_now_us(w);
 
 		if (err == E_AGAIN) {

@@ -19,6 +19,7 @@ struct append {				/* embedded by the caller; its until done() */
 	int32_t epoch;			/* leader epoch that the caller saw */
 	struct uuid topic_id;
 	int32_t partition;
+	int64_t offset_floor;		/* floor.h */
 	struct part_conf conf;
 	struct part_batch batch;	/* in and out */
 	uint8_t head[BATCH_HEAD];

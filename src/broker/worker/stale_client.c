@@ -8,7 +8,6 @@
 #include "broker/problems.h"
 #include "broker/worker/traffic/ledger.h"
 #include "broker/worker/worker.h"
-#include "meta/restore_operations.h"
 #include "wire/client_software.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
@@ -20,7 +19,7 @@
 
 bool stale_client_predates_exchange(const struct req *q, const struct image_topic *topic)
 {
-	return q->conn && topic->exchanged_ms > q->conn->stale.began_stamp;
+	return q->conn && topic->origin.exchanged_ms > q->conn->stale.began_stamp;
 }
 
 /* ---- commits, which are OffsetCommit and TxnOffsetCommit ---- */
@@ -56,32 +55,16 @@ static bool find_topic(const struct image *im, struct reflect topic, struct imag
 	return image_topic_by_name(im, reflect_str(topic, "name"), ret);
 }
 
-static bool find_kept_topic(const struct image *im, const struct image_topic *restored, struct image_topic *ret)
-{
-	for (uint32_t i = 0; i < image_topics(im); i++) {
-		image_topic_at(im, i, ret);
-		if (ret->exchanged_ms == restored->restored_ms)
-			return true;
-	}
-	return false;
-}
-
-/* Restored records get the restored topic's leader epochs. Where those are near the kept one's, nothing is proven. */
+/* Restored records get the restored topic's leader epochs. If the kept one's have reached those, nothing is proven. */
 static bool is_epoch_of_kept_topic(const struct image *im, const struct image_topic *restored, int32_t partition,
 				   int64_t epoch)
 {
-	struct image_part restored_part, kept_part;
 	struct image_topic kept;
+	struct image_part part;
 
-	if (!image_part(im, restored, partition, &restored_part))
+	if (!image_topic_by_id(im, &restored->origin.kept_id, &kept) || !image_part(im, &kept, partition, &part))
 		return false;
-	int32_t limit = restored_part.leader_epoch - RESTORE_EPOCH_GAP;
-
-	if (epoch >= limit)
-		return false;
-	if (!find_kept_topic(im, restored, &kept) || !image_part(im, &kept, partition, &kept_part))
-		return false;
-	return epoch <= kept_part.leader_epoch && kept_part.leader_epoch < limit;
+	return epoch <= part.leader_epoch && part.leader_epoch < restored->origin.first_epoch;
 }
 
 static bool has_position_in_kept_topic(const struct req *q, const struct image_topic *restored,
@@ -115,10 +98,10 @@ static int16_t check_positions(const struct req *q, struct reflect committed)
 	/* The commit could reach its coordinator after the exchange. Clients retry this error. */
 	if (topic.is_closing)
 		return KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
-	if (!topic.is_taken_back || !is_from_consumer(q, committed))
+	if (!origin_is_take_back(&topic.origin) || !is_from_consumer(q, committed))
 		return KAFKA_NONE;
 	/* The positions are those of the kept topic, so the group would skip records of the restored one. */
-	if (topic.restored_ms > client->positions_stamp)
+	if (topic.origin.restored_ms > client->positions_stamp)
 		return KAFKA_UNKNOWN_MEMBER_ID;
 	/* A removed member that has connected anew has brought its positions along. */
 	if (client->was_member && !client->has_positions)
@@ -224,7 +207,7 @@ bool stale_client_intercept(struct req *q)
 
 static bool may_have_new_id(const struct req *q, const struct image_topic *topic)
 {
-	int64_t changed_ms = topic->exchanged_ms > 0 ? topic->exchanged_ms : topic->restored_ms;
+	int64_t changed_ms = topic->origin.exchanged_ms > 0 ? topic->origin.exchanged_ms : topic->origin.restored_ms;
 
 	if (topic_is_restoring(topic->mirror))
 		return true;
@@ -265,7 +248,7 @@ void stale_client_note_refusal(const struct req *q, const struct uuid *topic_id)
 	char detail[PROBLEM_DETAIL_BYTES];
 	struct image_topic topic;
 
-	if (!q->w->im || !image_topic_by_id(q->w->im, topic_id, &topic) || topic.exchanged_ms == 0)
+	if (!q->w->im || !image_topic_by_id(q->w->im, topic_id, &topic) || topic.origin.exchanged_ms == 0)
 		return;
 	if (!uuid_eq(&c->stale.refused_topic, topic_id)) {
 		c->stale.refused_topic = *topic_id;

@@ -1,7 +1,7 @@
 /*
  * divergence.c - finds where each partition has parted from the log that the channel has read. See plan.h.
  *
- * A restore's ends come from its marks in the channel's group, or else from the cluster's record of the operation.
+ * A restore's ends come from its marks in the channel's group, or else from the topic's origin (meta/origin.h).
  * After an unclean election or a mirror's promotion, the leaders' epochs tell. Timestamps tell nothing.
  *
  * The group's note says of which generation's log the restore point is a part. A second restore often goes back to a
@@ -180,7 +180,7 @@ static void place_note(struct facts *facts)
 	}
 }
 
-/* The control plane passes the record on to its channels, which may not ask for it: "ORIGINAL-ID NEW-ID OFFSETS". */
+/* For brokers of 0.8.0, which name no origin, the control plane passes it on: "ORIGINAL-ID NEW-ID OFFSETS". */
 static bool parse_recorded_ends(const struct channel *ch, int64_t *ends, size_t n)
 {
 	struct str rest = str_of(ch->settings->restore);

@@ -43,6 +43,7 @@ int plan_begin(struct channel *ch, struct plan *ret)
 		range->start = max(starts[i].offset, 0);
 		range->end = max(ends[i].offset, range->start);
 		range->epoch = ends[i].leader_epoch;
+		range->gap = ends[i].gap;
 		range->low = position_at(range->start, range->epoch);
 		range->high = position_at(range->end, range->epoch);
 		range->restored_end = -1;
@@ -66,10 +67,18 @@ void plan_make_new_start(struct plan *plan, const char *basis)
 		plan_decide(range, position_at(range->start, range->epoch));
 }
 
-/* Counts only the offsets that the log still has. */
+/* Counts only the offsets that the log still has, and not those of a gap. */
+static int64_t count_offsets(const struct plan_range *range, int64_t from, int64_t to)
+{
+	int64_t first = max(from, range->start);
+	int64_t in_gap = min(to, range->gap.end) - max(first, range->gap.start);
+
+	return max(to - first, 0) - max(in_gap, 0);
+}
+
 static int64_t count_unknown(const struct plan_range *range)
 {
-	return max(range->high.next - max(range->low.next, range->start), 0);
+	return count_offsets(range, range->low.next, range->high.next);
 }
 
 /* ---- the answer ---- */
@@ -215,9 +224,9 @@ static json_t *format_plan(const struct channel *ch, const struct plan *plan)
 
 		if (plan->assumes_high || count_unknown(&range) == 0)
 			range.low = range.high;
-		present += max(range.low.next - range.start, 0);
+		present += count_offsets(&range, range.start, range.low.next);
 		unknown += count_unknown(&range);
-		added += max(range.end - max(range.high.next, range.start), 0);
+		added += count_offsets(&range, range.high.next, range.end);
 		undone += range.undone;
 		if (i >= PARTITIONS_SHOWN)
 			continue;

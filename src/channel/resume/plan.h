@@ -14,6 +14,7 @@
 struct plan_range {
 	int64_t start, end;		/* of the log, and the epoch of its leader */
 	int32_t epoch;
+	struct offset_gap gap;
 	struct position low, high;
 	bool is_kept;			/* nothing has happened to this partition, so no answer moves it */
 	int64_t shared;			/* below this, the log is known to be the one that the channel has read */

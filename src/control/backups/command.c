@@ -125,6 +125,7 @@ static bool spawn_command(struct restore_command *command, const struct control 
 	bool verifies = !cluster && json_is_true(restore_get_verify(restore));
 	const char *argv[ARGUMENTS_MAX] = { control->backup.program, verifies ? "backup" : "restore", from, "--config",
 					    format_path(command, "store.conf", store) };
+	char bump[PATH_BYTES];
 	size_t n = 5;
 
 	snprintf(from, sizeof from, "--from=%s", restore_get_backup_id(restore));
@@ -133,6 +134,9 @@ static bool spawn_command(struct restore_command *command, const struct control 
 	snprintf(at, sizeof at, "--at=%lld", (long long)restore_get_at_ms(restore));
 	if (restore_get_at_ms(restore) > 0)
 		argv[n++] = at;
+	snprintf(bump, sizeof bump, "--bump-offsets=%lld", (long long)restore_get_bump_offsets(restore));
+	if (restore_get_bump_offsets(restore) > 0)
+		argv[n++] = bump;
 	if (volumes) {
 		argv[n++] = "--log-dir";
 		argv[n++] = volumes;

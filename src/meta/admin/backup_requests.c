@@ -10,7 +10,7 @@
 #include "meta/directories.h"
 #include "meta/level.h"
 #include "meta/mirrors.h"
-#include "meta/restore_operations.h"
+#include "meta/origin.h"
 #include "meta/tiers.h"
 #include "wire/kafka_error.h"
 #include "wire/mp.h"
@@ -107,6 +107,7 @@ void control_describe_backup(struct control *x, const struct uuid *cluster_id, s
 		.age_ms = age.ms,
 		.is_behind = age.is_behind,
 		.has_points = meta_backup_has_points(x->m),
+		.has_floors = meta_level(x->m) >= META_LEVEL_GATES,
 		.point_ms = meta_backup_round(x->m)->point_ms,
 		.is_exact = meta_backup_round(x->m)->is_exact,
 		.locked_until_ms = meta_backup_round(x->m)->locked_until_ms,
@@ -430,7 +431,7 @@ static void put_download(struct control *x, const struct meta_topic *t, const st
 
 	buf_init(&record, META_BACKUP_VALUE_MAX);
 	must(wire_encode(&wire_backup_download, 0, download, &record) == OK);
-	meta_put_mirror_topic(&value, &t->id, t->parts_n, t->directory,
+	meta_put_mirror_topic(&value, &t->id, t->parts_n, t->directory, &t->origin,
 			      (struct topic_mirror){ MIRROR_TOPIC_RESTORING, { record.p, (int32_t)record.len } });
 	buf_release(&record);
 	control_touch_topics(x);
@@ -640,8 +641,12 @@ static void release_topic(struct control *x, const struct restore_backup_request
 		refuse(ret, KAFKA_LEADER_NOT_AVAILABLE, STR("The topic is not whole yet."));
 		return;
 	}
+	const struct meta_operation *node = meta_operation_by_name(x->m, q->name);
+	bool has_operation = node && restore_is_running(&node->op) && uuid_eq(&node->op.new_id, &t->id);
+	struct meta_origin origin = meta_complete_origin(t, has_operation ? &node->op : NULL, x->now_ms, x->arena);
+
 	control_touch_topics(x);
-	meta_put_mirror_topic(&value, &t->id, t->parts_n, t->directory, (struct topic_mirror){ 0 });
+	meta_put_mirror_topic(&value, &t->id, t->parts_n, t->directory, &origin, (struct topic_mirror){ 0 });
 	control_op(x, META_SET, control_path(x, "/topics", q->name, -1), &value, t->version);
 	uint32_t pairs;
 	const struct str *kv = control_renew_pause(x, t, &pairs);

@@ -90,6 +90,16 @@ static void put_partition(struct control *x, const struct meta_topic *place, int
 		control_op(x, META_CREATE, path, &value, -1);
 }
 
+void control_fence_appends(struct control *x, const struct meta_topic *present)
+{
+	control_check_topics(x);
+	for (int32_t p = 0; p < present->parts_n; p++) {
+		const struct meta_part part = with_epoch(present->parts[p], present->parts[p].leader_epoch + 1);
+
+		put_partition(x, present, p, &part);
+	}
+}
+
 static void exchange_partition(struct control *x, const struct meta_topic *present, const struct meta_topic *restored,
 			       int32_t p)
 {
@@ -106,6 +116,8 @@ static void exchange_partition(struct control *x, const struct meta_topic *prese
 	const struct meta_part *own = &restored->parts[p];
 	struct meta_part successor = with_epoch(*own, max(own->leader_epoch, kept.leader_epoch) + 1);
 
+	/* The present partition may be offline, and not have reached the floor of an earlier recovery. */
+	successor.offset_floor = max(successor.offset_floor, kept.offset_floor);
 	put_partition(x, present, p, &successor);
 }
 
@@ -124,12 +136,12 @@ static void move_settings(struct control *x, const struct meta_topic *t, const s
 }
 
 static void move_topic(struct control *x, const struct meta_topic *t, const struct meta_topic *place,
-		       struct topic_mirror mirror)
+		       const struct meta_origin *origin, struct topic_mirror mirror)
 {
 	struct str name = str_of(place->name);
 	struct buf value;
 
-	meta_put_mirror_topic(&value, &t->id, t->parts_n, meta_topic_directory(t), mirror);
+	meta_put_mirror_topic(&value, &t->id, t->parts_n, meta_topic_directory(t), origin, mirror);
 	control_op(x, META_SET, control_path(x, "/topics", name, -1), &value, place->version);
 	if (!meta_tier_topic(x->m, &t->id))
 		return;
@@ -138,16 +150,22 @@ static void move_topic(struct control *x, const struct meta_topic *t, const stru
 	control_op(x, META_SET, meta_tier_path(&t->id, -1, control_alloc(x, META_PATH_MAX, 1)), &value, -1);
 }
 
-void control_exchange_topics(struct control *x, const struct meta_topic *present, const struct meta_topic *restored)
+void control_exchange_topics(struct control *x, const struct restore_operation *op, const struct meta_topic *present,
+			     const struct meta_topic *restored)
 {
+	const struct meta_origin origin = meta_complete_origin(restored, op, x->now_ms, x->arena);
+	struct meta_origin kept = { .ends = { NULL, 0 } };
 	uint32_t pairs;
 
+	/* Below feature level 9, earlier releases have to read both nodes. */
+	if (meta_origin_is_recorded(&origin))
+		kept.facts.exchanged_ms = x->now_ms;
 	/* BACKUP-16: no client has written to the successor, and the present topic keeps files of its own. */
 	must(topic_is_restoring(restored->mirror));
 	must(strcmp(meta_topic_directory(present), meta_topic_directory(restored)) != 0);
 	control_touch_topics(x);
-	move_topic(x, present, restored, present->mirror);
-	move_topic(x, restored, present, (struct topic_mirror){ MIRROR_TOPIC_NONE, { NULL, 0 } });
+	move_topic(x, present, restored, &kept, present->mirror);
+	move_topic(x, restored, present, &origin, (struct topic_mirror){ MIRROR_TOPIC_NONE, { NULL, 0 } });
 	for (int32_t p = 0; p < max(present->parts_n, restored->parts_n); p++)
 		exchange_partition(x, present, restored, p);
 	move_settings(x, present, restored, NULL);

@@ -3,6 +3,7 @@
 #define META_ADMIN_EXCHANGE_H
 
 #include "meta/admin/admin.h"
+#include "meta/origin.h"
 
 /* Creates the topic that is to be called final_name, if possible on the brokers of the one that has that name. */
 void control_create_beside(struct control *x, struct str final_name, struct create_topics_request_creatable_topic plan,
@@ -10,6 +11,9 @@ void control_create_beside(struct control *x, struct str final_name, struct crea
 /* Why the two cannot be exchanged at the moment; null: they can. */
 struct str control_find_exchange_obstacle(struct control *x, const struct meta_topic *restored);
 /* Each keeps its id, replicas, directory and settings. The restored one is released to clients. */
-void control_exchange_topics(struct control *x, const struct meta_topic *present, const struct meta_topic *restored);
+void control_exchange_topics(struct control *x, const struct restore_operation *op, const struct meta_topic *present,
+			     const struct meta_topic *restored);
+/* FLOOR-2: new leader epochs, with which the appends fail that workers had admitted before the topic was sealed. */
+void control_fence_appends(struct control *x, const struct meta_topic *present);
 
 #endif

@@ -6,6 +6,7 @@
 #include "base/mutant.h"
 #include "meta/admin/backup_requests.h"
 #include "meta/admin/exchange.h"
+#include "meta/admin/floors.h"
 #include "meta/admin/refuse.h"
 #include "meta/admin/upgrade.h"
 #include "meta/level.h"
@@ -301,11 +302,14 @@ static bool is_late_repetition(struct control *x, const struct restore_operation
 static bool resume_operation(struct restore_operation *op, const struct start_restore_request *q)
 {
 	bool allows_more = (q->accepts_loss && !op->accepts_loss) || (q->is_forced && !op->is_forced) ||
-			   (q->accepts_shorter_retention && !op->accepts_shorter_retention);
+			   (q->accepts_shorter_retention && !op->accepts_shorter_retention) ||
+			   q->offset_bump > op->offset_bump;
 
 	if (!restore_is_running(op) || (!allows_more && op->error.len <= 0))
 		return false;
 	op->accepts_loss |= q->accepts_loss;
+	if (q->offset_bump > op->offset_bump)
+		op->offset_bump = q->offset_bump;
 	op->is_forced |= q->is_forced;
 	op->accepts_shorter_retention |= q->accepts_shorter_retention;
 	op->error = op->hint = STR("");
@@ -357,6 +361,7 @@ static int16_t plan_operation(struct control *x, const struct start_restore_requ
 		.is_forced = q->is_forced,
 		.accepts_loss = q->accepts_loss,
 		.accepts_shorter_retention = q->accepts_shorter_retention,
+		.offset_bump = q->offset_bump,
 		.point_sequence = q->point_sequence,
 		.point_random = q->point_random,
 		.kept_name = STR(""),
@@ -531,9 +536,18 @@ static int16_t exchange_topics(struct control *x, const struct restore_operation
 		obstacle = STR("The present topic is still open to transactions.");
 	if (obstacle.len >= 0)
 		return refuse(ret_message, KAFKA_PREFERRED_LEADER_NOT_AVAILABLE, obstacle);
-	control_exchange_topics(x, present, restored);
+	control_exchange_topics(x, op, present, restored);
 	end_operation(x, *op, STAGE_DONE);
 	return KAFKA_NONE;
+}
+
+/* If the topic has been deleted, the exchange says so. */
+static void fence_present_topic(struct control *x, const struct restore_operation *op)
+{
+	const struct meta_topic *present = meta_topic(x->m, op->name);
+
+	if (op->is_closing && has_id(present, &op->former_id))
+		control_fence_appends(x, present);
 }
 
 /* node may be NULL. */
@@ -589,6 +603,10 @@ void control_take_restore_step(struct control *x, const struct restore_backup_re
 	}
 	if (node && q->step == RESTORE_REMOVE)
 		ret->error_code = confirm_removal(x, &node->op, &ret->error_message);
+	else if (node && q->step == RESTORE_FENCE)
+		fence_present_topic(x, &node->op);
+	else if (q->step == RESTORE_FLOORS)
+		ret->error_code = control_raise_floors(x, q, &ret->error_message);
 	else
 		control_restore_backup(x, q, ret);
 	if (node && ret->error_code == KAFKA_NONE)

@@ -416,11 +416,14 @@ static const char *choose_directory(struct control *x, struct str name, const st
 
 static void put_new_topic(struct control *x, struct str name, const struct plan *p, const struct uuid *id, int32_t idx)
 {
+	const struct topic_mirror mirror = x->new_mirrors ? x->new_mirrors[idx] : (struct topic_mirror){ 0 };
+	struct meta_origin origin = { .ends = { NULL, 0 } };
 	struct buf b;
 
+	if (topic_is_restoring(mirror) && meta_level(x->m) >= META_LEVEL_GATES)
+		origin.facts.first_epoch = x->new_leader_epoch;
 	control_touch_topics(x);
-	meta_put_mirror_topic(&b, id, p->parts, choose_directory(x, name, id),
-			      x->new_mirrors ? x->new_mirrors[idx] : (struct topic_mirror){ 0 });
+	meta_put_mirror_topic(&b, id, p->parts, choose_directory(x, name, id), &origin, mirror);
 	control_op(x, META_CREATE, control_path(x, "/topics", name, -1), &b, -1);
 	struct meta_part part = part_template(x, STR(""), p);
 
@@ -625,7 +628,7 @@ static int16_t grow_one(struct control *x, const struct create_partitions_reques
 	struct buf b;
 
 	control_touch_topics(x);
-	meta_put_mirror_topic(&b, &t->id, a->count, t->directory, t->mirror);
+	meta_put_mirror_topic(&b, &t->id, a->count, t->directory, &t->origin, t->mirror);
 	control_op(x, META_SET, control_path(x, "/topics", a->name, -1), &b, t->version);
 	struct meta_part part = part_template(x, a->name, &(struct plan){ .rf = rf });
 

@@ -312,7 +312,7 @@ static void put_record(struct control *x, const struct meta_topic *t, enum mirro
 		mirror.record = t->mirror.record;
 	/* Versions of nodes begin anew with a later topic of this name. */
 	control_check_topics(x);
-	meta_put_mirror_topic(&b, &t->id, t->parts_n, t->directory, mirror);
+	meta_put_mirror_topic(&b, &t->id, t->parts_n, t->directory, &t->origin, mirror);
 	control_op(x, META_SET, control_path(x, "/topics", str_of(t->name), -1), &b, t->version);
 }
 

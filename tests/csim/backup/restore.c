@@ -13,6 +13,7 @@
 #include "backups.h"
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "meta/backups.h"
 
 #define QUEUE_MAX 64
@@ -482,7 +483,19 @@ static void check_records(struct partition *p, struct source_partition restored)
 	free(present);
 }
 
-/* After the point's end there are only the markers that abort its open transactions. */
+static bool has_records_from(const struct fetch_response_partition_data *data, int64_t offset)
+{
+	size_t left = data->records.len > 0 ? (size_t)data->records.len : 0;
+	const uint8_t *at = data->records.p, *batch;
+	struct batch_head head;
+
+	while (batch_next(&at, &left, &head, &batch) == OK)
+		if (head.base_offset >= offset && head.records > 0 && !(head.attributes & BATCH_CONTROL))
+			return true;
+	return false;
+}
+
+/* After the point's end there are only the markers that abort its open transactions, and the gap. */
 static void check_end(const struct partition *p, int64_t end)
 {
 	const struct fetch_response_partition_data *data;
@@ -493,7 +506,10 @@ static void check_end(const struct partition *p, int64_t end)
 	/* Retention may have passed the markers too. */
 	if (data->error_code == KAFKA_OFFSET_OUT_OF_RANGE && p->topic->transactional && p->topic->retention_ms >= 0)
 		return;
-	if (data->error_code != KAFKA_NONE || data->high_watermark > end + (p->topic->transactional ? MARKERS_MAX : 0))
+	int64_t floor = meta_topic(world.meta, str_of(op.topic))->parts[p->index].offset_floor;
+	int64_t highest = max(end + (p->topic->transactional ? MARKERS_MAX : 0), floor);
+
+	if (data->error_code != KAFKA_NONE || data->high_watermark > highest || has_records_from(data, end))
 		violation("RESTORE-REQUEST", "%s-%d ends at %lld with %s, and at %lld in the point that was asked for",
 			  op.topic, p->index, (long long)data->high_watermark, kafka_error_name(data->error_code),
 			  (long long)end);

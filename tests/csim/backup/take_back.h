@@ -21,6 +21,7 @@ struct used_record {
 struct users {
 	struct used_record records[USED_RECORDS_MAX];
 	uint32_t records_n;
+	int64_t next_offset;		/* after the last record that was acknowledged, in either topic */
 	int64_t late_position;		/* the last one of the present topic that was acknowledged */
 };
 

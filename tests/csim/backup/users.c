@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "meta/restore_operations.h"
 #include "take_back.h"
 #include "wire/batch.h"
 #include "wire/kafka_error.h"
@@ -72,6 +73,20 @@ static bool init_sender(struct sender *sender)
 	return response.error_code == KAFKA_NONE;
 }
 
+/* OFFSET-ONCE. The producers take turns, so each acknowledged record has a higher offset than the one before. */
+static void check_offset(uint32_t record, int64_t offset)
+{
+	const struct meta_operation *node = meta_operation_by_name(world.meta, STR(USED_TOPIC));
+	const char *admission = "end_estimated";
+	bool is_estimated = node && node->op.report.len > 0 &&
+			    memmem(node->op.report.p, (size_t)node->op.report.len, admission, strlen(admission));
+
+	if (offset < users.next_offset && !is_estimated)
+		violation("OFFSET-ONCE", "record %u gets offset %lld, and an earlier one had %lld", record,
+			  (long long)offset, (long long)users.next_offset - 1);
+	users.next_offset = offset + 1;
+}
+
 /* Returns Kafka's error. */
 static int16_t send_record(const struct sender *sender, uint32_t record)
 {
@@ -108,7 +123,13 @@ static int16_t send_record(const struct sender *sender, uint32_t record)
 		t->parts[0].leader > 0 && backups_try_call(t->parts[0].leader, KAFKA_PRODUCE, &request, &response);
 
 	batch_builder_release(&builder);
-	return has_response ? response.responses[0].partition_responses[0].error_code : KAFKA_REQUEST_TIMED_OUT;
+	if (!has_response)
+		return KAFKA_REQUEST_TIMED_OUT;
+	const struct produce_response_partition_produce_response *result = response.responses[0].partition_responses;
+
+	if (result->error_code == KAFKA_NONE)
+		check_offset(record, result->base_offset);
+	return result->error_code;
 }
 
 static uint32_t add_record(void)

@@ -21,6 +21,11 @@ void unclean_follow_quorum(struct partition *p, const struct meta_part *before, 
 {
 	bool is_awaited = p->unclean_epoch == EPOCH_AWAITED && partition_is_reset(before);
 
+	if (now->offset_floor > p->floor) {
+		count(offset_floors);
+		p->floor = now->offset_floor;
+		p->floor_epoch = now->leader_epoch;
+	}
 	if (!(p->topic->elects_uncleanly || is_awaited) || before->replicas.n == 0 || before->leader >= 0 ||
 	    now->leader < 0 || meta_ids_has(&before->isr, now->leader) || meta_ids_has(&before->elr, now->leader))
 		return;

@@ -9,6 +9,7 @@
 #include "base/array.h"
 #include "client/kafka.h"
 #include "controller/loss.h"
+#include "meta/backups.h"
 #include "trial.h"
 #include "wire/kafka_api.h"
 #include "wire/problem_list.h"
@@ -46,6 +47,38 @@ static void give_up_next_partition(void *ctx, int err, const void *response)
 	operator.is_busy = false;
 }
 
+static int64_t find_committed_end(const struct survey_partition *lost)
+{
+	for (const struct partition *p = world.partitions; p < world.partitions + world.n_partitions; p++)
+		if (p->index == lost->index && str_is(lost->topic, p->topic->name))
+			return p->committed;
+	return 0;
+}
+
+/* The command takes the ends from the groups and the backup. Here they are those of the history. */
+static void raise_next_floor(void *ctx, int err, const void *response)
+{
+	const struct survey *s = &operator.survey;
+	int64_t floors[PARTITIONS_MAX] = { 0 };
+
+	(void)ctx, (void)response;
+	while (err == OK && operator.next < s->partitions_n) {
+		const struct survey_partition *lost = &s->partitions[operator.next++];
+		const struct restore_backup_request step = {
+			.step = RESTORE_FLOORS, .name = lost->topic, .floors = floors, .floors_n = lost->index + 1
+		};
+		int64_t end = find_committed_end(lost);
+
+		if (end == 0 || !loss_gives_up(&operator.loss, s, lost))
+			continue;
+		floors[lost->index] = end;
+		kafka_client_send(operator.client, KAFKA_RESTORE_BACKUP, 0, &step, TIMEOUT_MS, raise_next_floor, NULL);
+		return;
+	}
+	operator.next = 0;
+	give_up_next_partition(NULL, err, NULL);
+}
+
 static void continue_survey(void *ctx, int err, const void *response)
 {
 	struct survey_call call;
@@ -58,7 +91,7 @@ static void continue_survey(void *ctx, int err, const void *response)
 		kafka_client_send(operator.client, call.key, call.version, call.request, TIMEOUT_MS,
 				  continue_survey, NULL);
 	else
-		give_up_next_partition(NULL, err, NULL);
+		raise_next_floor(NULL, err, NULL);
 }
 
 static bool is_about_offline_partition(const listed_problem *problem)

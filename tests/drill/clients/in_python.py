@@ -14,6 +14,8 @@ import threading
 import time
 
 POLL_S, CLOSE_S = 0.5, 10
+PARTITIONS = 3
+checkpoints = {}    # {(application, topic, partition): offset}; they outlast a stop
 
 
 class Application(threading.Thread):
@@ -90,6 +92,18 @@ class Librdkafka(Application):
         from confluent_kafka import Consumer
         consumer = Consumer(self.settings() | {"group.id": self.name, "auto.offset.reset": "earliest"})
         consumer.subscribe(self.topics)
+        self.consume(consumer)
+
+    def checkpointing(self):
+        """It keeps its own offsets, as Spark and Flink do."""
+        from confluent_kafka import OFFSET_BEGINNING, Consumer, TopicPartition
+        consumer = Consumer(self.settings() | {"group.id": self.name, "enable.auto.commit": False,
+                                               "auto.offset.reset": "error"})
+        consumer.assign([TopicPartition(topic, index, checkpoints.get((self.name, topic, index), OFFSET_BEGINNING))
+                         for topic in self.topics for index in range(PARTITIONS)])
+        self.consume(consumer)
+
+    def consume(self, consumer):
         while not self.stopping:
             record = consumer.poll(POLL_S)
             if record is None:
@@ -98,6 +112,7 @@ class Librdkafka(Application):
                 self.report("error", record.error())
             else:
                 self.report("received", record.value().decode(), record.offset())
+                checkpoints[self.name, record.topic(), record.partition()] = record.offset() + 1
         consumer.close()
 
 

@@ -147,7 +147,7 @@ def test_a_second_restore_goes_further_back_and_a_third_leaves_the_choice_to_the
         produce(cluster.bootstrap, "orders", numbered(9, 10))
         channel.wait_rows(11)
         third = make_point(cluster)
-        assert take_back(second) == [10, 0, 1, 2]
+        assert take_back(second) == [10, 0, 0, 2]
         assert "kafka_offset >= 5 AND kafka_offset <= 5 OR" in channel.resume(None).wait_state("ACTIVE")["undone_rows"]
         assert take_back(first)[:3] == [5, 0, 0]
         channel.resume(None).wait_state("ACTIVE")

@@ -91,7 +91,7 @@ class Codec:
     def __init__(self, api, side, version):
         self.structures, self.version, self.flexible = api.sides[side], version, version in api.flexible
         self.data, self.at = b"", 0
-        self.reads_tags = api.name == "ApiVersions"     # its features; other tagged fields are skipped
+        self.reads_tags = api.name in ("ApiVersions", "Metadata")     # features and origins; other tags are skipped
         self.keeps_null = api.name == "StreamsGroupHeartbeat"       # its null arrays mean "unchanged", not "none"
 
     def fields(self, structure):

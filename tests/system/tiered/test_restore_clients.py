@@ -272,7 +272,7 @@ def test_a_former_leader_epoch_ends_where_the_two_topics_differ(tiered):
     cluster.moldau(*BACK, "--at", right)
     produce(cluster, "orders", [b"new"] * 3)
     second_epoch = leader_epoch(cluster)
-    assert (epoch_end(cluster, first_epoch), epoch_end(cluster, second_epoch)) == (2, 5)
+    assert (epoch_end(cluster, first_epoch), epoch_end(cluster, second_epoch)) == (2, 6)
 
     wait_backed_up(cluster)
     later = now()
@@ -280,9 +280,28 @@ def test_a_former_leader_epoch_ends_where_the_two_topics_differ(tiered):
     cluster.moldau("topics", "restore", "orders", "--yes", "--keep-as", "kept-2", "--at", later)
     third_epoch = leader_epoch(cluster)
     produce(cluster, "orders", [b"newer"])
-    assert (epoch_end(cluster, second_epoch), epoch_end(cluster, third_epoch)) == (5, 6)
+    assert (epoch_end(cluster, second_epoch), epoch_end(cluster, third_epoch)) == (6, 8)
     # A consumer that has missed both take-backs has not read the records that were written between them.
     assert epoch_end(cluster, first_epoch) == 0
+
+
+def test_a_topic_keeps_its_origin_when_the_operation_is_forgotten(tiered):
+    cluster, right, _ = with_bad_record(tiered)
+    former_id, former_epoch = topic_id(cluster, "orders"), leader_epoch(cluster)
+    with Connection(cluster.bootstrap) as consumer:
+        assert fetch_position(consumer) == 3
+        cluster.moldau(*BACK, "--at", right)
+        # A name has one operation, so the next one replaces the record of the first.
+        hide_records(cluster, {})
+        cluster.moldau("topics", "restore", "orders", "--at", right, "--yes", "--keep-as", "other", "--no-wait")
+        cluster.moldau("topics", "restore", "orders", "--cancel")
+        cluster.moldau("topics", "add-partitions", "orders", "--partitions", "2")
+        assert commit_as_no_member(consumer, 3) == UNKNOWN_MEMBER_ID
+    assert epoch_end(cluster, former_epoch) == 2
+    with Connection(cluster.bootstrap) as connection:
+        assert fetch_position(connection) == 1 and commit_as_no_member(connection, 2) == 0
+        topic, = connection.call("Metadata", 12, topics=[{"name": "orders"}], with_origins=True)["topics"]
+    assert (topic["restored_from"], topic["restored_ends"], topic["gap_ends"]) == (former_id, [2], [3])
 
 
 def test_a_consumer_of_a_compacted_topic_is_sent_to_the_start_by_a_take_back(tiered):

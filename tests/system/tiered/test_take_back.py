@@ -161,6 +161,8 @@ def test_a_producer_that_keeps_running_gets_no_error_and_loses_no_record(tiered,
     assert producer.flush(60) == 0 and not any(errors)
     restored, kept = values(cluster, "orders"), values(cluster, "kept")
     assert set(restored) | set(kept) == set(sent) and sent[-1] in restored and sent[-1] not in kept
+    former = dict(read(cluster, "kept"))
+    assert all(former.get(offset, value) == value for offset, value in read(cluster, "orders"))
     if is_idempotent:
         assert kept == sent[:len(kept)] and restored == sorted(set(restored), key=int)
 

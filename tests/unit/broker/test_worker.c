@@ -832,3 +832,84 @@ Test(worker, topic_names)
 	cr_assert(topic_is_internal(STR("__consumer_offsets")));
 	cr_assert(!topic_is_internal(STR("__other")));
 }
+
+/* ---- offset floors ---- */
+
+static produced produce_one(struct we *e, struct net_conn *c)
+{
+	produced p;
+
+	send_produce(e, c, 9, 0, 0, 1, batch_of(1, -1, 0));
+	env_turn(e);
+	cr_assert(got_produce(c, 9, &p));
+	return p;
+}
+
+static fetched fetch_at(struct we *e, struct net_conn *c, int64_t offset)
+{
+	struct fetch_response response;
+	fetched f = { .error_code = -1 };
+
+	send_fetch(e, c, &(struct ask_fetch){ .version = 12, .offset = offset, .session_epoch = -1 });
+	env_turn(e);
+	cr_assert(got_fetch(c, 12, &response, &f));
+	return f;
+}
+
+/* It leaves no torn write, after which appends would wait for the storage process. */
+static int refuse_write(struct disk *d, int file, const struct disk_piece *v, int n, uint64_t off)
+{
+	(void)d, (void)file, (void)v, (void)n, (void)off;
+	return E_NOSPC;
+}
+
+Test(worker, a_full_disk_delays_the_gap_and_keeps_no_reader_out)
+{
+	struct we e;
+
+	we_up(&e);
+	begin();
+	struct net_conn *c = env_client(&e);
+
+	cr_assert_eq(produce_one(&e, c).base_offset, 0);
+	e.im.t[0].offset_floor = 50;
+	we_disk_calls.pwritev = refuse_write;
+	cr_assert_gt(fetch_at(&e, c, 0).records.len, 0);
+	cr_assert_eq(fetch_at(&e, c, 50).error_code, KAFKA_NOT_LEADER_OR_FOLLOWER);
+	cr_assert_eq(fetch_at(&e, c, 51).error_code, KAFKA_OFFSET_OUT_OF_RANGE);
+	cr_assert_eq(produce_one(&e, c).error_code, KAFKA_KAFKA_STORAGE_ERROR);
+	we_disk_calls.pwritev = md_pwritev;
+	cr_assert_eq(produce_one(&e, c).base_offset, 50);
+	end(&e);
+}
+
+Test(worker, a_gap_of_several_segments_gives_no_response_without_a_record)
+{
+	struct we e;
+
+	we_up(&e);
+	begin();
+	struct net_conn *c = env_client(&e);
+
+	e.im.t[0].offset_floor = INT64_C(1) << 33;
+	cr_assert_eq(produce_one(&e, c).base_offset, INT64_C(1) << 33);
+	cr_assert_gt(fetch_at(&e, c, 7).records.len, BATCH_HEAD + BATCH_MARKER_BYTES);
+	end(&e);
+}
+
+Test(worker, a_sealed_topic_keeps_records_with_acks_0_and_tells_no_offset)
+{
+	struct we e;
+
+	we_up(&e);
+	begin();
+	struct net_conn *c = env_client(&e);
+
+	e.im.t[0].is_sealed = true;
+	send_produce(&e, c, 9, 0, 0, 0, batch_of(3, -1, 0));
+	cr_assert_eq(produce_one(&e, c).error_code, KAFKA_LEADER_NOT_AVAILABLE);
+	cr_assert_leq(fetch_at(&e, c, 0).records.len, 0);
+	e.im.t[0].is_sealed = false;
+	cr_assert_eq(produce_one(&e, c).base_offset, 3);
+	end(&e);
+}

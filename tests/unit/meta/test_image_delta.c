@@ -3,7 +3,9 @@
 #include <stdio.h>
 
 #include "base/rng.h"
-#include "meta/state.h"
+#include "base/strings.h"
+#include "meta/mirrors.h"
+#include "meta/origin.h"
 
 #define NAMES 60
 
@@ -255,4 +257,38 @@ Test(image_delta, names_the_slots_of_changed_topics)
 		buf_release(&blocks[i]);
 	}
 	close_world(&w);
+}
+
+Test(origin, a_node_gives_it_back_and_a_truncated_one_is_refused)
+{
+	struct meta *m = meta_open();
+	uint8_t ends[4 * ORIGIN_END_BYTES];
+	struct buf value;
+	struct rng rng;
+
+	rng_init(&rng, 1);
+	for (int round = 0; round < 200; round++) {
+		struct meta_origin origin = { .ends = { ends, (int32_t)rng_below(&rng, 5) * ORIGIN_END_BYTES } };
+
+		for (size_t i = 0; i < sizeof origin.facts; i++)
+			((uint8_t *)&origin.facts)[i] = (uint8_t)rng_next(&rng);
+		for (size_t i = 0; i < sizeof ends; i++)
+			ends[i] = (uint8_t)rng_next(&rng);
+		origin.facts.first_epoch = 1 + round;
+		origin.facts.pad = 0;
+		meta_put_mirror_topic(&value, &(struct uuid){ { 1 } }, 4, round % 2 ? "t+id" : NULL, &origin,
+				      (struct topic_mirror){ 0 });
+		struct meta_change change = { .path = STR("/topics/t"), .value = { value.p, 1 } };
+
+		for (; change.value.len < (int32_t)value.len; change.value.len++)
+			cr_assert_eq(meta_apply(m, &change), E_BAD);
+		cr_assert_eq(meta_apply(m, &change), OK);
+		buf_release(&value);
+		const struct meta_origin *read = &meta_topic(m, STR("t"))->origin;
+
+		cr_assert_arr_eq(&read->facts, &origin.facts, sizeof origin.facts);
+		cr_assert(str_eq(str_of_bytes(read->ends), str_of_bytes(origin.ends)));
+		cr_assert_geq(meta_last_exchange_ms(m), origin.facts.restored_ms);
+	}
+	meta_free(m);
 }

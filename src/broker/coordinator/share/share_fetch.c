@@ -533,7 +533,7 @@ static bool means_former_name(const struct share_item *item)
 
 	if (!session || !image_topic_by_id(item->call->q->p->im, &item->partition->id.topic, &topic))
 		return false;
-	return topic.exchanged_ms > session->began_stamp;
+	return topic.origin.exchanged_ms > session->began_stamp;
 }
 
 /* May start a read, or set the item's error. */

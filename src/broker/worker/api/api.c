@@ -7,6 +7,7 @@
 #include "broker/purpose.h"
 #include "broker/worker/api/fetch_session.h"
 #include "broker/worker/api/guard.h"
+#include "broker/worker/floor.h"
 #include "broker/worker/relay.h"
 #include "broker/worker/share_session.h"
 #include "broker/worker/throttle.h"
@@ -216,6 +217,8 @@ void api_find_partition(struct worker *w, int32_t partition, int32_t epoch, stru
 		place->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
 	else
 		place->error = KAFKA_NONE;
+	if (place->error == KAFKA_NONE && place->part.offset_floor > 0)
+		floor_try(w, &place->topic, &place->part);
 }
 
 bool api_endpoint(struct req *q, const struct image_broker *b, struct image_endpoint *ret)

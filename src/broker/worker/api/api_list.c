@@ -125,6 +125,14 @@ static int16_t not_yet(struct list *l, uint32_t slot, const struct part_view *v)
 	return l->q->version >= 5 ? KAFKA_OFFSET_NOT_AVAILABLE : KAFKA_LEADER_NOT_AVAILABLE;
 }
 
+/* Until the gap is committed, the end would seem to have gone back, at which Spark fails. */
+static int64_t find_latest(const struct list *l, const struct api_place *place, const struct part_view *v)
+{
+	if (l->limit < v->high_watermark || mirror_is_read_only(place->topic.mirror))
+		return l->limit;
+	return max(l->limit, place->part.offset_floor);
+}
+
 /* Leader epoch of the batch at an offset, or at the end the leader's own; -1: not known without waiting. */
 static int32_t epoch_at(struct list *l, uint32_t slot, const struct part_view *v, int64_t offset)
 {
@@ -454,6 +462,9 @@ static bool one(struct list *l)
 		place.error = KAFKA_NOT_LEADER_OR_FOLLOWER;	/* a successor may have more */
 	if (place.error == KAFKA_NONE && topic_is_restoring(place.topic.mirror))
 		place.error = KAFKA_LEADER_NOT_AVAILABLE;
+	/* FLOOR-2: records with acks=0 may have moved the end beyond the restored topic's floor. */
+	if (place.error == KAFKA_NONE && place.topic.is_sealed && l->m->replica_id < 0)
+		place.error = KAFKA_LEADER_NOT_AVAILABLE;
 	it->a->error_code = place.error;
 	if (place.error != KAFKA_NONE)
 		return true;
@@ -473,7 +484,7 @@ static bool one(struct list *l)
 		if (l->none != KAFKA_NONE)
 			it->a->error_code = l->none;
 		else
-			set(l, it, l->limit, -1, v.leader_epoch);
+			set(l, it, find_latest(l, &place, &v), -1, v.leader_epoch);
 		if (l->m->with_readers)
 			add_readers(l, it, &place.topic.id);
 		return true;

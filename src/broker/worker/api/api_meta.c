@@ -134,6 +134,27 @@ static int32_t cluster_operations(struct req *q)
 	return operations & (1 << ACL_DESCRIBE) ? operations : 0;
 }
 
+static bool fill_origin(struct req *q, const struct image_topic *t, topic_answer *a)
+{
+	int32_t n = t->origin_ends.len / ORIGIN_END_BYTES;
+
+	if (n == 0)
+		return true;
+	a->restored_ends = arena_array(&q->arena, (size_t)n, sizeof *a->restored_ends);
+	a->gap_ends = arena_array(&q->arena, (size_t)n, sizeof *a->gap_ends);
+	if (!a->restored_ends || !a->gap_ends)
+		return false;
+	a->restored_from = t->origin.source_id;
+	a->restored_ends_n = a->gap_ends_n = n;
+	for (int32_t p = 0; p < n; p++) {
+		const struct origin_end end = origin_end_at(t->origin_ends, p);
+
+		a->restored_ends[p] = end.restored;
+		a->gap_ends[p] = end.gap;
+	}
+	return true;
+}
+
 static bool fill_topic(struct req *q, const struct image_topic *t, const struct metadata_request *m,
 		       topic_answer *a)
 {
@@ -149,7 +170,7 @@ static bool fill_topic(struct req *q, const struct image_topic *t, const struct 
 	for (int32_t i = 0; i < t->partitions; i++)
 		if (!fill_part(q, t, i, &a->partitions[i]))
 			return false;
-	return true;
+	return !m->with_origins || fill_origin(q, t, a);
 }
 
 /* Trap 21: a name that does not exist; made when broker and request allow it. */

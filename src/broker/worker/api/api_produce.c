@@ -512,6 +512,7 @@ static void begin_append(struct part_op *p, const struct api_place *place)
 	p->a.slot = p->slot;
 	p->a.epoch = place->part.leader_epoch;
 	p->a.topic_id = place->topic.id;
+	p->a.offset_floor = place->part.offset_floor;
 	p->a.prepare = on_prepare;
 	p->a.done = on_appended;
 	p->a.conf = part_conf_of(&place->topic.conf);
@@ -527,17 +528,20 @@ static void begin_append(struct part_op *p, const struct api_place *place)
 	append_submit(w, &p->a);
 }
 
-/* BACKUP-17. Clients retry both errors. */
+/* BACKUP-17, FLOOR-2. Clients retry both errors. */
 static int16_t check_exchange(const struct part_op *p, const struct uuid *id, const struct image_topic *topic)
 {
+	/* With acks=0 a refused record would be lost. It stays in the kept topic, and nobody learns its offset here. */
+	if (topic->is_sealed && p->op->m->acks != 0)
+		return KAFKA_LEADER_NOT_AVAILABLE;
 	if (topic->is_closing && p->op->m->transactional_id.len >= 0)
 		return KAFKA_LEADER_NOT_AVAILABLE;
-	if (topic->exchanged_ms == 0 || !id || uuid_is_zero(id))
+	if (topic->origin.exchanged_ms == 0 || !id || uuid_is_zero(id))
 		return KAFKA_NONE;
 	/* A producer that names topics by id means the former name, until it has asked for the metadata again. */
 	if (stale_client_predates_exchange(p->op->q, topic))
 		return KAFKA_UNKNOWN_TOPIC_ID;
-	int64_t age_ms = cluster_now_ms(p->op->q->w->env) - topic->exchanged_ms;
+	int64_t age_ms = cluster_now_ms(p->op->q->w->env) - topic->origin.exchanged_ms;
 
 	return age_ms > -STALE_METADATA_MS && age_ms < STALE_METADATA_MS ? KAFKA_UNKNOWN_TOPIC_ID : KAFKA_NONE;
 }

@@ -49,7 +49,7 @@ static bool may_read_follower(const struct fetch *f, const struct api_place *p)
 /* BACKUP-21: told the new leader epoch, the consumer would read on in the kept topic, and not ask for metadata. */
 static bool means_former_name(const struct fetch *f, const struct fetch_want *want, const struct api_place *p)
 {
-	if (!p->known || p->topic.exchanged_ms == 0 || !f->by_id || f->replica_id >= 0)
+	if (!p->known || p->topic.origin.exchanged_ms == 0 || !f->by_id || f->replica_id >= 0)
 		return false;
 	if (want->leader_epoch < 0)
 		return stale_client_predates_exchange(f->q, &p->topic);
@@ -58,7 +58,10 @@ static bool means_former_name(const struct fetch *f, const struct fetch_want *wa
 
 static bool awaits_restore(const struct fetch *f, const struct api_place *p)
 {
-	return p->error == KAFKA_NONE && f->replica_id < 0 && topic_is_restoring(p->topic.mirror);
+	if (p->error != KAFKA_NONE || f->replica_id >= 0)
+		return false;
+	/* FLOOR-2: records with acks=0 would take the consumer of a sealed topic beyond the restored one's floor. */
+	return topic_is_restoring(p->topic.mirror) || p->topic.is_sealed;
 }
 
 /* *place is zeroed, or what an earlier call found in the same image: the topic is often the same. */
@@ -280,6 +283,29 @@ static int find_range(struct fetch *f, const struct fetch_want *want, struct fet
 	return err;
 }
 
+/* The filler of a gap may end a segment or a file of the tier. KafkaJS would never get past such a response. */
+static bool is_lone_filler(const struct fetch *f, const struct fetch_want *want, const struct fetch_got *g)
+{
+	if (f->replica_id >= 0 || (g->hides_fillers && !g->tiered))
+		return false;
+	return g->range.len == BATCH_HEAD && g->range.next_offset < want->limit;
+}
+
+/* As find_range(). It moves the wanted offset past such fillers, so that the request waits for the right download. */
+static int find_records(struct fetch *f, struct fetch_want *want, struct fetch_got *g, const struct part_view *v,
+			uint32_t room, bool first)
+{
+	int err = find_range(f, want, g, v, room, first);
+
+	for (int passed = 0; err == OK && passed < FILLER_RANGES_MAX && is_lone_filler(f, want, g); passed++) {
+		want->offset = g->range.next_offset;
+		part_range_release(f->q->w->env->table, &g->range);
+		g->aborted_n = 0;
+		err = find_range(f, want, g, v, room, first);
+	}
+	return err;
+}
+
 static void fail_range(struct fetch *f, const struct fetch_want *want, struct fetch_got *g, int err)
 {
 	bool at_once = f->at_once;
@@ -337,7 +363,7 @@ static void read_range(struct fetch *f, struct fetch_want *want, struct fetch_go
 	want->keeps_up |= want->offset >= want->limit;
 	if (want->offset >= want->limit || (!first && room == 0) || must_put_off_download(f, want, g, v))
 		return;
-	int err = find_range(f, want, g, v, room, first);
+	int err = find_records(f, want, g, v, room, first);
 
 	if (err == E_AGAIN) {
 		if (!may_warm_header(f)) {
@@ -550,6 +576,12 @@ static void withhold_records(const struct fetch *f, const struct fetch_want *wan
 	g->high_watermark = g->last_stable = clamp(want->offset, 0, INT64_MAX - 1) + 1;
 }
 
+/* FLOOR-1: OFFSET_OUT_OF_RANGE would make the consumer reset a position that the gap is about to cover. */
+static bool awaits_gap(const struct fetch_want *want, const struct api_place *place, const struct part_view *v)
+{
+	return v->leads && want->offset > v->end && want->offset <= place->part.offset_floor;
+}
+
 static void read_partition(struct fetch *f, uint32_t i, struct api_place *place)
 {
 	struct fetch_want *want = f->wants[i];
@@ -594,13 +626,15 @@ static void read_partition(struct fetch *f, uint32_t i, struct api_place *place)
 		return;
 	else if (f->replica_id >= 0)
 		serve_follower(f, i, &v, replication_is_throttled(place, f->replica_id));
+	else if (awaits_gap(want, place, &v))
+		withhold_records(f, want, g);
 	else
 		serve_consumer(f, i, &v);
 	if (g->tiered && g->error == KAFKA_KAFKA_STORAGE_ERROR && !v.leads && f->m->rack_id.len > 0 &&
 	    place->part.leader >= 0)
 		return_to_leader(f, g, &v, place->part.leader);
 	expose_damage(f, g, place);
-	want->quiet = g->error == KAFKA_NONE && !g->redirected && want->offset >= want->limit &&
+	want->quiet = g->error == KAFKA_NONE && !g->redirected && !g->is_withheld && want->offset >= want->limit &&
 		      (f->replica_id < 0 || (want->recorded && image_in_sync(&place->part, f->replica_id)));
 }
 

@@ -60,6 +60,7 @@ const struct shape restore_backup_shape[] = {
 	{ "provisioned", SHAPE_OBJECT, .members = changes_shape },
 	{ "atMs", SHAPE_INTEGER, .min = 1, .max = TIME_MS_MAX },
 	{ "timeOption", SHAPE_STRING, .min = 1, .max = 80 },
+	{ "bumpOffsets", SHAPE_INTEGER, .max = INT32_MAX },
 	FLAG("clone"),
 	FLAG("force"),
 	FLAG("acceptLoss"),
@@ -351,6 +352,8 @@ static bool resume_restore(struct call *call, json_t *restore)
 	if (!updates_check_cluster(call))
 		return false;
 	restore_put_is_closed(restore, json_boolean(backups_is_closed(call->cluster)));
+	if (!restore_json_bump_offsets(restore))
+		restore_put_bump_offsets(restore, json_incref(restore_json_bump_offsets(begun)));
 	if (!restore_json_at_ms(restore)) {
 		restore_put_at_ms(restore, json_incref(restore_json_at_ms(begun)));
 		restore_put_time_option(restore, json_incref(restore_json_time_option(begun)));

@@ -1,0 +1,266 @@
+/* gaps.c - how far the partitions had got before a restore, so that new records begin beyond that. See steps.h. */
+#include "backup/positions.h"
+#include "backup/steps.h"
+#include "base/array.h"
+#include "base/minmax.h"
+#include "wire/kafka_error.h"
+#include "wire/kafka_gen.h"
+
+#define LIST_OFFSETS_VERSION 5
+#define LATEST_OFFSET (-1)
+#define POLL_MS 10
+#define LEADER_WAIT_MS 2000		/* for a leader to hear of its epoch; producers may be waiting meanwhile */
+
+typedef struct list_offsets_request_list_offsets_partition asked_partition;
+typedef struct list_offsets_response_list_offsets_partition_response listed_partition;
+
+static void note_end(const struct source_topic *t, int32_t partition, int64_t end)
+{
+	if (partition >= 0 && partition < t->stored.partitions)
+		t->partitions[partition].reached = max(t->partitions[partition].reached, min(end, META_FLOOR_MAX));
+}
+
+static void note_estimate(struct backup_restore *r, const struct source_topic *t)
+{
+	restore_add_difference(r, "end_estimated",
+			       "It is not known exactly where %.*s had ended. A consumer that had read beyond what the "
+			       "backup and the groups show may skip new records.",
+			       t->stored.name.len, t->stored.name.p);
+}
+
+/* ---- the backup ---- */
+
+/* False: the point has not got all of the topic. */
+static bool note_entries(const struct source_topic *t, const struct backup_source *point, const struct backup_topic *of)
+{
+	bool is_exact = true;
+
+	for (int32_t p = 0; p < of->partitions; p++) {
+		const struct backup_entries_entry *entry = backup_find_entry(&point->entries, &of->id, p);
+
+		if (entry)
+			note_end(t, p, entry->end);
+		if (!entry || entry->as_of_ms != 0)
+			is_exact = false;
+	}
+	return is_exact;
+}
+
+static bool note_deleted_namesake(const struct backup_source *s, const struct source_topic *t,
+				  const struct backup_topic *deleted)
+{
+	struct backup_source last = { .port = s->port, .id = s->id };
+	const struct tier_name name = { (uint64_t)deleted->last_sequence, (uint64_t)deleted->last_random };
+	bool is_exact = backup_load_snapshot(&last, name) && note_entries(t, &last, deleted);
+
+	backup_source_release(&last);
+	return is_exact;
+}
+
+/* A consumer may have its position from any topic that has had the name since the point. */
+static void note_namesakes(struct backup_restore *r, const struct source_topic *t, const struct backup_source *newest)
+{
+	for (const struct source_topic *o = newest->topics; o < array_end(newest->topics, newest->topics_n); o++) {
+		const struct backup_topic *other = &o->stored;
+		bool is_earlier = other->last_sequence > 0 && (uint64_t)other->last_sequence < r->source.name.version;
+
+		if (!backup_has_had_name(other, t->stored.name))
+			continue;
+		if (other->deleted_ms == 0)
+			(void)note_entries(t, newest, other);
+		else if (!is_earlier && !note_deleted_namesake(&r->source, t, other))
+			note_estimate(r, t);
+	}
+}
+
+static void bump_ends(const struct source_topic *t, int64_t offsets)
+{
+	for (int32_t p = 0; p < t->stored.partitions; p++)
+		note_end(t, p, max(t->partitions[p].reached, t->partitions[p].end) + offsets);
+}
+
+static bool wants_gap(const struct backup_restore *r)
+{
+	if (!r->topic)
+		return r->offset_bump > 0;
+	return r->takes_back || str_is(restore_new_name(r), r->topic);
+}
+
+void restore_find_later_ends(struct backup_restore *r)
+{
+	struct backup_source *s = &r->source, newest = { .port = s->port, .id = s->id };
+
+	if (!wants_gap(r))
+		return;
+	bool is_loaded = backup_load_snapshot(&newest, (struct tier_name){ 0, 0 });
+
+	for (const struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
+		if (!is_restored(t))
+			continue;
+		/* A damaged newest point is one reason to restore an earlier one. */
+		if (is_loaded)
+			note_namesakes(r, t, &newest);
+		else
+			note_estimate(r, t);
+		if (!r->topic)
+			bump_ends(t, min(r->offset_bump, META_FLOOR_MAX));
+	}
+	backup_source_release(&newest);
+}
+
+/* ---- the present topic ---- */
+
+/* False: an end is missing, or is from an earlier epoch and may still grow (FLOOR-2). */
+static bool note_listed_ends(struct backup_restore *r, const struct list_offsets_request_list_offsets_topic *asked,
+			     const struct list_offsets_response *response)
+{
+	const struct source_topic *t = restore_selected_topic(r);
+
+	if (response->topics_n != 1 || response->topics[0].partitions_n != asked->partitions_n)
+		return false;
+	for (int32_t i = 0; i < asked->partitions_n; i++) {
+		const listed_partition *p = &response->topics[0].partitions[i];
+
+		/* A replica whose disk has failed takes no record, and is one reason to take a topic back. */
+		if (p->error_code == KAFKA_KAFKA_STORAGE_ERROR) {
+			note_estimate(r, t);
+			continue;
+		}
+		if (p->error_code != KAFKA_NONE || p->leader_epoch < asked->partitions[i].current_leader_epoch)
+			return false;
+		note_end(t, p->partition_index, p->offset);
+	}
+	return true;
+}
+
+/* It asks as a replica, since records beyond the high watermark may yet be committed and read. */
+static bool ask_leader(struct backup_restore *r, int32_t broker, struct list_offsets_request_list_offsets_topic *topic)
+{
+	struct backup_source *s = &r->source;
+	const struct list_offsets_request request = { .replica_id = broker, .topics = topic, .topics_n = 1 };
+	struct list_offsets_response response;
+
+	for (int64_t end_ms = s->port->now_ms(s->port->ctx) + LEADER_WAIT_MS;; backup_sleep(s, POLL_MS)) {
+		int err = s->port->call_broker(s->port->ctx, broker, KAFKA_LIST_OFFSETS, LIST_OFFSETS_VERSION, &request,
+					       &response);
+
+		if (err == OK && note_listed_ends(r, topic, &response))
+			return true;
+		if (err != OK || restore_is_late(s, end_ms))
+			return restore_fail_call(s, STR("asking where the topic ends"), err, KAFKA_LEADER_NOT_AVAILABLE,
+						 STR_NULL);
+	}
+}
+
+bool restore_find_present_ends(struct backup_restore *r, const struct present_topic *present)
+{
+	struct list_offsets_request_list_offsets_topic topic = { .name = str_of(r->topic) };
+	bool ok = true;
+
+	topic.partitions = mem_alloc(((size_t)present->partitions + 1) * sizeof *topic.partitions);
+	for (int32_t i = 0; ok && i < present->brokers_n; i++) {
+		topic.partitions_n = 0;
+		for (int32_t p = 0; p < present->partitions; p++)
+			if (present->leaders[p].broker == present->brokers[i])
+				topic.partitions[topic.partitions_n++] = (asked_partition){
+					.partition_index = present->leaders[p].partition,
+					.current_leader_epoch = present->leaders[p].epoch,
+					.timestamp = LATEST_OFFSET,
+					.max_num_offsets = 1,
+				};
+		ok = topic.partitions_n == 0 || ask_leader(r, present->brokers[i], &topic);
+	}
+	mem_free(topic.partitions);
+	return ok;
+}
+
+static bool is_led(const struct present_topic *present, const struct present_leader *leader)
+{
+	for (int32_t i = 0; i < present->brokers_n; i++)
+		if (present->brokers[i] == leader->broker)
+			return true;
+	return false;
+}
+
+int32_t restore_count_offline(const struct present_topic *present)
+{
+	int32_t n = 0;
+
+	for (int32_t p = 0; p < present->partitions; p++)
+		n += !is_led(present, &present->leaders[p]);
+	return n;
+}
+
+static void note_position(void *ctx, struct str topic, int32_t partition, int64_t offset)
+{
+	const struct backup_restore *r = ctx;
+
+	if (str_is(topic, r->topic))
+		note_end(restore_selected_topic(r), partition, offset);
+}
+
+void restore_find_offline_ends(struct backup_restore *r, const struct present_topic *present)
+{
+	if (restore_count_offline(present) == 0)
+		return;
+	note_estimate(r, restore_selected_topic(r));
+	for (int32_t i = 0; i < present->brokers_n; i++)
+		(void)positions_visit(r->source.port, present->brokers[i], note_position, r);
+}
+
+/* ---- the floors ---- */
+
+int64_t restore_count_gap(const struct source_topic *t)
+{
+	int64_t offsets = 0;
+
+	for (int32_t p = 0; p < t->stored.partitions; p++)
+		offsets += max(t->partitions[p].reached - t->partitions[p].end, 0);
+	return offsets;
+}
+
+static bool send_floors(struct backup_restore *r, const struct source_topic *t)
+{
+	const struct restore_backup_request step = {
+		.step = RESTORE_FLOORS,
+		.name = r->topic ? restore_new_name(r) : t->stored.name,
+		.floors = mem_alloc((size_t)t->stored.partitions * sizeof(int64_t)),
+		.floors_n = t->stored.partitions,
+	};
+
+	for (int32_t p = 0; p < step.floors_n; p++)
+		if (t->partitions[p].reached > t->partitions[p].end)
+			step.floors[p] = t->partitions[p].reached;
+	bool ok = restore_send_step(&r->source, &step);
+
+	mem_free(step.floors);
+	return ok;
+}
+
+bool restore_raise_floors(struct backup_restore *r)
+{
+	const struct backup_source *s = &r->source;
+	long long offsets = 0;
+
+	for (const struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
+		if (!is_restored(t) || restore_count_gap(t) == 0)
+			continue;
+		offsets += restore_count_gap(t);
+		/* An earlier run has released the topic. */
+		if (!r->topic && !t->is_awaited)
+			continue;
+		if (r->target.has_floors && !send_floors(r, t))
+			return false;
+	}
+	if (offsets > 0 && r->target.has_floors)
+		restore_add_difference(r, "offset_gap",
+				       "New records begin after a gap, so that no consumer skips one. Offsets that are "
+				       "left out: %lld.",
+				       offsets);
+	else if (offsets > 0)
+		restore_add_difference(r, "offsets_reused",
+				       "New records get %lld offsets that others have had, because the upgrade "
+				       "is not finalized. A consumer that keeps its own offsets skips those records.",
+				       offsets);
+	return true;
+}

@@ -1,0 +1,13 @@
+/* floor.h - FLOOR-1: a leader takes no record until its log has reached the partition's offset floor. */
+#ifndef BROKER_WORKER_FLOOR_H
+#define BROKER_WORKER_FLOOR_H
+
+#include "broker/worker/append.h"
+#include "meta/image.h"
+
+/* Appends the gap if the log needs one before `a`. The result, and *ret_wake_mask, are as from part_append(). */
+int floor_reach(struct worker *w, const struct append *a, uint64_t *ret_wake_mask);
+/* The same for any other request, so that an idle partition gets its gap too. After a failure the next one tries. */
+void floor_try(struct worker *w, const struct image_topic *topic, const struct image_part *part);
+
+#endif

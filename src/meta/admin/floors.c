@@ -1,0 +1,60 @@
+/* floors.c - see floors.h. */
+#include "meta/admin/floors.h"
+
+#include "meta/admin/upgrade.h"
+#include "meta/level.h"
+#include "wire/kafka_error.h"
+
+#define NODE_BYTES 4096
+
+static bool is_led(const struct meta *m, const struct meta_part *part)
+{
+	const struct meta_broker *leader = part->leader >= 0 ? meta_broker(m, part->leader) : NULL;
+
+	return leader && meta_broker_alive(leader);
+}
+
+/* Null: there is none. */
+static struct str find_obstacle(struct control *x, const struct meta_topic *t, const struct restore_backup_request *q)
+{
+	if (meta_topic_internal(q->name) || q->floors_n > t->parts_n)
+		return STR("The topic is internal, or has fewer partitions.");
+	/* A gap would take the offsets of the records that the mirror copies again. */
+	if (mirror_is_read_only(t->mirror) && !topic_is_restoring(t->mirror))
+		return STR("A mirror topic keeps the offsets of its source.");
+	for (int32_t p = 0; p < q->floors_n; p++) {
+		if (q->floors[p] > META_FLOOR_MAX)
+			return STR("The offsets are too high.");
+		if (topic_is_restoring(t->mirror))
+			continue;
+		/* Its clients would notice a gap that no recovery explains. */
+		if (q->floors[p] > t->parts[p].offset_floor && is_led(x->m, &t->parts[p]))
+			return STR("The partition is in use.");
+	}
+	return control_require_level(x, META_LEVEL_GATES, "A gap in the offsets");
+}
+
+int16_t control_raise_floors(struct control *x, const struct restore_backup_request *q, struct str *ret_message)
+{
+	const struct meta_topic *t = meta_topic(x->m, q->name);
+	struct buf value;
+
+	if (!t)
+		return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+	*ret_message = find_obstacle(x, t, q);
+	if (ret_message->len >= 0)
+		return KAFKA_POLICY_VIOLATION;
+	control_check_topics(x);
+	for (int32_t p = 0; p < q->floors_n; p++) {
+		struct meta_part part = t->parts[p];
+
+		if (q->floors[p] <= part.offset_floor)
+			continue;
+		part.offset_floor = q->floors[p];
+		part.partition_epoch++;
+		buf_init(&value, NODE_BYTES);
+		meta_put_part(&value, &part);
+		control_op(x, META_SET, control_path(x, "/topics", q->name, p), &value, part.version);
+	}
+	return KAFKA_NONE;
+}

@@ -1,0 +1,203 @@
+/* origin.c - see origin.h. */
+#include "meta/origin.h"
+
+#include "base/be.h"
+#include "base/minmax.h"
+#include "wire/mp.h"
+
+#define ORIGIN_MEMBERS 8
+
+/* ---- the node ---- */
+
+void meta_put_origin(struct buf *b, const struct meta_origin *origin)
+{
+	const struct topic_origin *facts = &origin->facts;
+
+	mp_put_array(b, ORIGIN_MEMBERS);
+	mp_put_bin(b, facts->source_id.b, sizeof facts->source_id.b);
+	mp_put_bin(b, facts->kept_id.b, sizeof facts->kept_id.b);
+	mp_put_int(b, facts->restored_ms);
+	mp_put_int(b, facts->exchanged_ms);
+	mp_put_int(b, facts->first_epoch);
+	mp_put_int(b, facts->shared_from);
+	mp_put_int(b, facts->shared_below);
+	mp_put_bytes(b, origin->ends.len > 0 ? origin->ends : BYTES_NULL);
+}
+
+static struct uuid read_id(struct mp_reader *r)
+{
+	struct bytes bytes = mp_bin(r);
+	struct uuid id = { { 0 } };
+
+	if (bytes.len == sizeof id.b)
+		memcpy(id.b, bytes.p, sizeof id.b);
+	else
+		r->bad = true;
+	return id;
+}
+
+struct meta_origin meta_read_origin(struct mp_reader *r)
+{
+	struct meta_origin origin = { .ends = { NULL, 0 } };
+
+	if (mp_array(r) != ORIGIN_MEMBERS)
+		r->bad = true;
+	origin.facts.source_id = read_id(r);
+	origin.facts.kept_id = read_id(r);
+	origin.facts.restored_ms = mp_int(r);
+	origin.facts.exchanged_ms = mp_int(r);
+	origin.facts.first_epoch = (int32_t)mp_int(r);
+	origin.facts.shared_from = (int32_t)mp_int(r);
+	origin.facts.shared_below = (int32_t)mp_int(r);
+	struct bytes ends = mp_bin(r);
+
+	if (ends.len > 0)
+		origin.ends = ends;
+	if (origin.ends.len % ORIGIN_END_BYTES != 0)
+		r->bad = true;
+	return origin;
+}
+
+void meta_set_origin(struct meta *m, struct meta_topic *t, struct meta_origin origin)
+{
+	mem_free((void *)(uintptr_t)t->origin.ends.p);	/* NOLINT(performance-no-int-to-ptr) */
+	if (origin.ends.len > 0)
+		origin.ends.p = (const uint8_t *)mem_strdup((const char *)origin.ends.p, (size_t)origin.ends.len);
+	t->origin = origin;
+	m->last_exchange_ms = max(m->last_exchange_ms, origin.facts.exchanged_ms);
+	if (origin_is_take_back(&origin.facts))
+		m->last_exchange_ms = max(m->last_exchange_ms, origin.facts.restored_ms);
+}
+
+/* ---- what a restore knows ---- */
+
+/* Otherwise a consumer that kept its position would skip records which it has never read. */
+static bool restores_former_topic(const struct restore_operation *op)
+{
+	/* The records are those of another topic, or may be those of another cluster. */
+	if (!str_eq(op->name, op->topic) || !uuid_is_zero(&op->source_id))
+		return false;
+	/* The topic that had the name may be younger than the point, as one that an application has created again. */
+	if (!uuid_is_zero(&op->former_id))
+		return uuid_eq(&op->former_id, &op->source_topic_id);
+	/* Such a topic may have been deleted too. Only a request without a time means the one that was deleted last. */
+	return op->at_ms <= 0 && op->until_ms <= 0;
+}
+
+/* NULL: the operation has no report yet. */
+static const struct restore_report_topic *find_reported_topic(const struct restore_operation *op, struct arena *arena)
+{
+	struct restore_report report;
+
+	if (op->report.len <= 0)
+		return NULL;
+	if (wire_decode(&wire_restore_report, 0, op->report.p, (size_t)op->report.len, arena, &report) != OK)
+		return NULL;
+	for (int32_t i = 0; i < report.topics_n; i++)
+		if (report.topics[i].is_selected)
+			return &report.topics[i];
+	return NULL;
+}
+
+/* reported may be NULL. */
+static void note_operation(struct topic_origin *facts, const struct restore_operation *op,
+			   const struct restore_report_topic *reported)
+{
+	if (op->takes_back)
+		facts->kept_id = op->former_id;
+	if (!reported || !restores_former_topic(op))
+		return;
+	int32_t epoch = clamp(reported->leader_epoch, 0, INT32_MAX - RESTORE_EPOCH_GAP);
+
+	/* A lower epoch is from before an earlier restore. Its consumer would skip what was written after that one. */
+	facts->shared_from = epoch - RESTORE_EPOCH_GAP + 1;
+	/* A higher one is from a later restore, in which a truncation must not be hidden. */
+	facts->shared_below = epoch + RESTORE_EPOCH_GAP;
+}
+
+/* Without `parts` there are no gaps. Empty: the arena is full. */
+static struct bytes pack_ends(const int64_t *ends, const struct meta_part *parts, int32_t n, struct arena *arena)
+{
+	uint8_t *packed = n > 0 ? arena_array(arena, (size_t)n, ORIGIN_END_BYTES) : NULL;
+
+	if (!packed)
+		return (struct bytes){ NULL, 0 };
+	for (int32_t p = 0; p < n; p++) {
+		uint8_t *at = packed + (size_t)p * ORIGIN_END_BYTES;
+
+		be64_put(at, (uint64_t)ends[p]);
+		be64_put(at + sizeof(int64_t), (uint64_t)max(ends[p], parts ? parts[p].offset_floor : 0));
+	}
+	return (struct bytes){ packed, n * ORIGIN_END_BYTES };
+}
+
+struct meta_origin meta_complete_origin(const struct meta_topic *t, const struct restore_operation *op, int64_t now_ms,
+					struct arena *arena)
+{
+	struct meta_origin origin = t->origin;
+	struct bytes record = t->mirror.record;
+	struct backup_download download;
+
+	if (wire_decode(&wire_backup_download, 0, record.p, (size_t)record.len, arena, &download) == OK) {
+		origin.facts.source_id = download.topic_id;
+		origin.ends = pack_ends(download.ends, t->parts, min(download.ends_n, t->parts_n), arena);
+	}
+	if (op) {
+		origin.facts.restored_ms = now_ms;
+		note_operation(&origin.facts, op, find_reported_topic(op, arena));
+	}
+	return origin;
+}
+
+/* ---- topics that were restored below feature level 9: only the last 20 operations tell of them ---- */
+
+static bool has_exchanged(const struct restore_operation *op)
+{
+	return op->takes_back && op->stage == STAGE_DONE;
+}
+
+static int64_t infer_exchanged_ms(const struct meta *m, const struct meta_topic *t)
+{
+	const struct meta_operation *node;
+
+	for (uint32_t i = 0; t->directory && (node = meta_operation_at(m, i)) != NULL; i++)
+		if (has_exchanged(&node->op) && uuid_eq(&node->op.former_id, &t->id))
+			return node->op.ended_ms;
+	return 0;
+}
+
+static struct meta_origin infer_origin(const struct meta *m, const struct meta_topic *t, struct arena *arena)
+{
+	const struct meta_operation *node = meta_operation_by_name(m, str_of(t->name));
+	struct meta_origin origin = { .facts.exchanged_ms = infer_exchanged_ms(m, t) };
+
+	if (!node || !uuid_eq(&node->op.new_id, &t->id) || t->parts_n == 0)
+		return origin;
+	const struct restore_report_topic *reported = find_reported_topic(&node->op, arena);
+
+	origin.facts.source_id = node->op.source_topic_id;
+	origin.facts.restored_ms = restore_is_running(&node->op) ? node->op.began_ms : node->op.ended_ms;
+	origin.facts.first_epoch = max(t->parts[0].leader_epoch, 0) - RESTORE_EPOCH_GAP;
+	note_operation(&origin.facts, &node->op, reported);
+	if (reported)
+		origin.ends = pack_ends(reported->ends, NULL, reported->ends_n, arena);
+	return origin;
+}
+
+struct meta_origin meta_find_origin(const struct meta *m, const struct meta_topic *t, struct arena *arena)
+{
+	if (meta_origin_is_recorded(&t->origin))
+		return t->origin;
+	return infer_origin(m, t, arena);
+}
+
+int64_t meta_last_exchange_ms(const struct meta *m)
+{
+	const struct meta_operation *node;
+	int64_t last_ms = m->last_exchange_ms;
+
+	for (uint32_t i = 0; (node = meta_operation_at(m, i)) != NULL; i++)
+		if (has_exchanged(&node->op))
+			last_ms = max(last_ms, node->op.ended_ms);
+	return last_ms;
+}

@@ -1,0 +1,35 @@
+/*
+ * origin.h - where a restored topic came from, as its own node records it from feature level 9 on.
+ *
+ *   /topics/<name>   [3, id, partitions, directory or "", origin], and what mirrors.h adds
+ *   origin           [the members of struct topic_origin (image.h), the ends]
+ *
+ * The creation of the topic records its first epoch. Its release or its exchange records the rest.
+ */
+#ifndef META_ORIGIN_H
+#define META_ORIGIN_H
+
+#include "meta/restore_operations.h"
+
+struct mp_reader;
+
+static inline bool meta_origin_is_recorded(const struct meta_origin *origin)
+{
+	return origin->facts.first_epoch > 0 || origin->facts.exchanged_ms > 0;
+}
+
+void meta_put_origin(struct buf *b, const struct meta_origin *origin);
+/* The ends point into the reader's value. A malformed origin sets r->bad. */
+struct meta_origin meta_read_origin(struct mp_reader *r);
+/* Copies the ends. */
+void meta_set_origin(struct meta *m, struct meta_topic *t, struct meta_origin origin);
+
+/* Of a topic that is downloaded, and is released now. op may be NULL. The ends are in the arena. */
+struct meta_origin meta_complete_origin(const struct meta_topic *t, const struct restore_operation *op, int64_t now_ms,
+					struct arena *arena);
+/* As recorded, or else as far as the last operations tell. The ends may be in the arena. */
+struct meta_origin meta_find_origin(const struct meta *m, const struct meta_topic *t, struct arena *arena);
+/* No take-back in any topic's origin is later. 0: there is none. */
+int64_t meta_last_exchange_ms(const struct meta *m);
+
+#endif

@@ -1,0 +1,201 @@
+"""After a recovery, no new record gets an offset that another one has had (docs/internals/offset-floors.md)."""
+
+import pathlib
+
+import pytest
+from confluent_kafka import Consumer, TopicPartition
+
+from harness.cluster import wait_for
+from harness.control import backups as managed
+from harness.control_plane import ControlPlane
+from harness.health import wait_for_problem
+from harness.isolated import isolated
+from harness.kafka_schema import Connection
+from harness.logins import librdkafka
+from harness.mirror.mirrors import Mirror
+from harness.sharewire import Member as ShareMember
+from harness.tiered.backups import FAST, as_json, beside, committed, destroy, produce, read, store_of, wait_backed_up
+from harness.tiered.restores import BACK, GOOD, differences, now, set_share_start, with_bad_record
+from harness.timing import scaled
+
+
+def first_from(cluster, offset):
+    """What a consumer gets that keeps its own offsets, and allows no reset."""
+    consumer = Consumer({**librdkafka(cluster.bootstrap), "group.id": "own", "enable.auto.commit": False,
+                         "auto.offset.reset": "error"})
+    consumer.assign([TopicPartition("orders", 0, offset)])
+    message = consumer.poll(scaled(60))
+    consumer.close()
+    return message.offset(), message.value()
+
+
+@pytest.mark.parametrize("way", ["taken back", "deleted", "deleted, with the store's settings"])
+def test_new_records_begin_after_the_former_end(tiered, way):
+    cluster, right, _ = with_bad_record(tiered)
+    produce(cluster, "orders", [b"bad payload"] * 47)
+    command = BACK
+    if way != "taken back":
+        cluster.moldau("topics", "delete", "orders")
+        command = "restore", "--topic", "orders", *(() if way == "deleted" else store_of(cluster))
+    report = as_json(cluster, *command, "--at", right)
+    assert report["topics"][0]["partitions"] == [{"partition": 0, "start": 0, "end": 2, "next_offset": 50}]
+    assert differences(report) & {"offset_gap", "end_estimated"} == {"offset_gap"}
+    assert read(cluster, "orders") == GOOD and committed(cluster, "orders") == 1
+    assert cluster.moldau("consume", "orders", "--last", "2").stdout == "payload\n" * 2
+    since = now()
+    produce(cluster, "orders", [b"new"])
+    assert {first_from(cluster, offset) for offset in (2, 20, 49, 50)} == {(50, b"new")}
+    assert cluster.moldau("consume", "orders", "--from", since, "-e").stdout == "new\n"
+
+    wait_backed_up(cluster)
+    for name, at, records in ("now", now(), [(50, b"new"), (51, b"more")]), ("then", right, [(2, b"more")]):
+        cluster.moldau("topics", "restore", "orders", "--at", at, "--as", name)
+        produce(cluster, name, [b"more"])
+        assert read(cluster, name) == GOOD + records
+
+
+def test_a_gap_is_replicated_and_tiered_and_a_share_group_passes_it(tiered):
+    cluster = tiered(brokers=3, settings=FAST | {"offsets.topic.replication.factor": 3})
+    cluster.create_tiered_topic("orders", replicas=3)
+    produce(cluster, "orders", [b"payload"] * 2)
+    set_share_start(cluster, "orders", 2)
+    wait_backed_up(cluster)
+    right = now()
+    produce(cluster, "orders", [b"bad payload"] * 9998)
+    cluster.moldau(*BACK, "--at", right)
+    produce(cluster, "orders", [b"new"])
+    member = ShareMember(lambda: cluster.bootstrap.split(","), "queue", "a", "orders")
+    assert wait_for("the new record", member.fetch, 60) == {10000: ("new", 1)}
+    produce(cluster, "orders", [b"large" * 100_000] * 4)
+    cluster.wait_in_sync("orders")
+    cluster.leader("orders").kill()
+    logs = [pathlib.Path(broker.log_dir) for broker in cluster.brokers.values()]
+    wait_for("the local deletion", lambda: sum(any(log.glob(f"orders+*/{0:020}.log")) for log in logs) <= 1, 120)
+    assert first_from(cluster, 5000) == (10000, b"new")
+
+
+def test_a_mirror_copies_a_gap_and_a_group_commits_past_it(tiered):
+    source, right, _ = with_bad_record(tiered)
+    produce(source, "orders", [b"bad payload"] * 47)
+    source.moldau(*BACK, "--at", right)
+    consumer = Consumer({**librdkafka(source.bootstrap), "group.id": "app", "auto.commit.interval.ms": 100})
+    consumer.subscribe(["orders"])
+    wait_for("no lag", lambda: consumer.poll(0.2) is None and committed(source, "orders") == 50, 60)
+    consumer.close()
+    produce(source, "orders", [b"new"])
+    target = tiered()
+    mirror = Mirror(target, "orders")
+    mirror.create(source)
+    mirror.wait_copied("orders", 51)
+    assert read(target, "orders") == [*GOOD, (50, b"new")]
+
+
+def test_compaction_goes_across_a_gap(tiered):
+    cluster = tiered(settings=FAST | {"log.cleaner.backoff.ms": 100})
+    cluster.create_topic("orders", configs={"cleanup.policy": "compact", "segment.ms": 200, "delete.retention.ms": 1,
+                                            "min.cleanable.dirty.ratio": 0.01})
+    produce(cluster, "orders", [b"old"], key=b"key")
+    wait_backed_up(cluster)
+    right = now()
+    produce(cluster, "orders", [b"bad"] * 9, key=b"key")
+    cluster.moldau(*BACK, "--at", right)
+    produce(cluster, "orders", [b"new"], key=b"key")
+    wait_for("a compaction", lambda: produce(cluster, "orders", [b"other"], key=b"other") or
+             first_from(cluster, 0) == (10, b"new"), 60)
+    assert first_from(cluster, 5) == (10, b"new")
+
+
+@pytest.mark.parametrize(("interval_ms", "position", "expected"),
+                         [(400, 60, 100), (0, 100, 100), (0, 1 << 33, 1 << 33)])
+def test_a_lost_partition_goes_on_after_what_the_groups_and_the_backup_know(tiered, interval_ms, position, expected):
+    cluster = tiered(brokers=3, settings=FAST | {"backup.interval.ms": interval_ms,
+                                                 "offsets.topic.replication.factor": 3})
+    cluster.create_topic("orders", replicas=1)
+    produce(cluster, "orders", [b"old"] * 100)
+    committed(cluster, "orders", position)
+    if interval_ms:
+        wait_backed_up(cluster)
+    owner = cluster.leader("orders")
+    owner.kill()
+    owner.wipe()
+    owner.start()
+    wait_for_problem(cluster, "partition_copy_missing")
+    cluster.wait_in_sync("__consumer_offsets")
+    assert committed(cluster, "orders") == position
+    assert as_json(cluster, "brokers", "accept-loss", str(owner.id))["partitions"] == [
+        {"topic": "orders", "partition": 0, "next_offset": expected}]
+    produce(cluster, "orders", [b"new"])
+    assert first_from(cluster, position) == first_from(cluster, 0) == (expected, b"new")
+    if interval_ms:
+        wait_backed_up(cluster)
+        assert "earlier_loss" in differences(as_json(cluster, "topics", "restore", "orders", "--as", "copy"))
+        assert read(cluster, "copy") == [(expected, b"new")]
+
+
+def test_groups_count_that_went_offline_with_the_lost_broker(tiered):
+    cluster = tiered(brokers=2, settings=FAST | {"backup.interval.ms": 0, "offsets.topic.replication.factor": 2,
+                                                 "min.insync.replicas": 1})
+    cluster.create_topic("orders", replicas=1)
+    produce(cluster, "orders", [b"old"] * 100)
+    committed(cluster, "orders", 60)
+    cluster.wait_in_sync("__consumer_offsets")
+    set_share_start(cluster, "orders", 80)
+    owner = cluster.leader("orders")
+    other = cluster.brokers[3 - owner.id]
+    other.stop()
+    owner.kill()
+    other.start()
+    command = "brokers", "accept-loss", str(owner.id), "--gone"
+    wait_for("the offline groups",
+             lambda: "no coordinator" in cluster.moldau(*command, "--dry-run", check=False).stderr, 60)
+    assert "orders-0 gives new records no offset below 80" in cluster.moldau(*command).stdout
+    produce(cluster, "orders", [b"new"])
+    assert first_from(cluster, 60) == (80, b"new")
+
+
+def test_a_tiered_segment_with_only_a_filler_is_passed(tiered):
+    old = tiered(settings=FAST)
+    old.create_tiered_topic("orders")
+    produce(old, "orders", [b"payload"])
+    wait_backed_up(old)
+    destroy(old)
+    new = beside(tiered, old)
+    new.moldau("restore", "--force", "--bump-offsets", str(2**31 - 1))
+    produce(new, "orders", [b"new", *[b"large" * 100_000] * 4])
+    new.moldau("configs", "set", "--topic", "orders", "local.retention.bytes=1")
+    log = pathlib.Path(new.brokers[1].log_dir)
+    wait_for("the local deletion", lambda: min(int(path.stem) for path in log.glob("orders*/*.log")) > 2**31, 120)
+    topics = [{"topic": "orders", "partitions": [{"fetch_offset": 7, "partition_max_bytes": 1000}]}]
+    with Connection(new.bootstrap) as connection:
+        def fetch():
+            response = connection.call("Fetch", 11, max_wait_ms=500, min_bytes=1, topics=topics)
+            return response["responses"][0]["partitions"][0]["records"]
+        records = wait_for("the download", fetch, 60)
+    assert int.from_bytes(records[:8], "big") == 2**31 - 1
+
+
+def test_a_whole_cluster_gets_the_gap_that_is_asked_for(tiered):
+    old, right, _ = with_bad_record(tiered)
+    destroy(old)
+    new = beside(tiered, old)
+    new.moldau("restore", "--force", "--at", right, "--bump-offsets", "1000000000")
+    produce(new, "orders", [b"new"])
+    assert read(new, "orders") == [*GOOD, (1_000_000_003, b"new")]
+    assert new.moldau("consume", "orders", "--last", "2").stdout == "payload\nnew\n"
+    set_share_start(new, "orders", 2)
+    member = ShareMember(lambda: [new.bootstrap], "queue", "a", "orders")
+    assert wait_for("the new record", member.fetch, 60) == {1_000_000_003: ("new", 1)}
+    # The backup has the undone record at an offset of the gap, and must not take it for a part of this log.
+    new.store = old.store
+    wait_backed_up(new)
+    new.moldau("topics", "restore", "orders", "--as", "copy")
+    assert read(new, "copy") == read(new, "orders")
+
+
+@isolated
+def test_a_managed_cluster_gets_the_gap_that_is_asked_for():
+    with ControlPlane() as plane:
+        managed.fill(managed.launch(plane, "create", "shop", *managed.SMALL, "--backup", "400ms"))
+        clone = managed.launch(plane, "restore", "clone", "--from", "shop", "--clone", "--bump-offsets", "1000")
+        clone.moldau("produce", "orders", stdin="three\n")
+        assert clone.moldau("consume", "orders", "-o", "beginning", "-e", "--format", "%o ") == "0 1 1002 "
