@@ -29,9 +29,9 @@ def upgrade(site, *options):
     site.wait("the old replicas are gone", lambda: not old & control_pods())
 
 
-def manual_values(heading):
+def manual_values(heading, page="managed/kubernetes-platform.md"):
     """["--values", FILE, ...] for the examples of that section of the manual."""
-    section = (TOP / "docs/managed/kubernetes-platform.md").read_text().split(f"## {heading}\n")[1].split("\n## ")[0]
+    section = (TOP / "docs" / page).read_text().split(f"## {heading}\n")[1].split("\n## ")[0]
     options = []
     for number, block in enumerate(re.findall(r"```yaml\n(.*?)```", section, re.DOTALL)):
         file = Path(f"{heading.replace(' ', '-')}-{number}.yaml")

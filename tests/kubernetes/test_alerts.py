@@ -1,7 +1,7 @@
-"""The chart's alerts for brokers that cannot report anything."""
+"""The chart's alerts for brokers that cannot report anything, and the manual's values for production."""
 import re
 
-from chart import CHART, VALUES, helm
+from chart import CHART, VALUES, helm, manual_values
 
 
 def test_the_alerts_select_the_job_of_the_pod_monitor():
@@ -14,3 +14,14 @@ def test_the_alerts_select_the_job_of_the_pod_monitor():
     assert expressions("podMonitor.alerts=true") == [f"max by (cluster) (up{{{job}}}) == 0", f"absent(up{{{job}}})"]
     assert expressions("podMonitor.alerts=true,podMonitor.clusters={a,b}")[1:] == [
         f'absent(up{{{job}, cluster="{name}"}})' for name in "ab"]
+
+
+def test_the_manuals_values_for_production_take_effect():
+    values = [*manual_values("On Kubernetes", "operating/bucket.md"),
+              *manual_values("1. Turn on backups and monitoring", "managed/kubernetes-production.md")]
+    text = " ".join(helm("template", "moldau", CHART, *VALUES, *values, wait=False).split())
+    for expected in ("bucket.name=kafka ", "region=eu-central-1", '"name":"moldau-bucket"',
+                     '"name":"moldau-backup-key"', '"--backup-interval-ms","60000"', 'names: ["moldau"]',
+                     'cluster="shop"', '"kubernetes.io/metadata.name":"monitoring"'):
+        assert expected in text
+    assert len(re.findall(r'release"?: ?"?prometheus', text)) == 3  # two monitors and the rule

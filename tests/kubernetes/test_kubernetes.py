@@ -43,8 +43,8 @@ def in_container(pod):
 def run_manual(site, heading, ending="", claim=""):
     """Runs the commands of a section of the manual, but for the installation. They must print what it shows.
     Returns what they print."""
-    pages = "\n".join((TOP / "docs" / page).read_text()
-                      for page in ("managed/kubernetes.md", "recovery/kubernetes-failures.md"))
+    names = "managed/kubernetes.md", "managed/kubernetes-platform.md", "recovery/kubernetes-failures.md"
+    pages = "\n".join((TOP / "docs" / name).read_text() for name in names)
     section = re.split(r"\n#+ ", pages.split(f"# {heading}\n")[1])[0]
     blocks = [block for block in re.findall(r"```sh\n(.*?)```", section, re.DOTALL) if "helm install" not in block]
     script = "".join(blocks).replace("localhost:", "moldau.moldau.svc:").replace(
@@ -354,7 +354,7 @@ def test_the_cluster_outlives_the_release_and_its_store_and_is_managed_again(sit
     site.wait("the store is gone", lambda: not site.kube.list("persistentvolumeclaims", "moldau",
                                                               "app.kubernetes.io/component%3Dstore"))
 
-    section = (TOP / "docs/managed/kubernetes.md").read_text().split("# Argo CD and OpenShift\n")[1]
+    section = (TOP / "docs/managed/kubernetes-platform.md").read_text().split("# Argo CD and OpenShift\n")[1]
     subprocess.run(["sh", "-ec", re.search(r"```sh\n(.*?)```", section, re.DOTALL)[1]], check=True, capture_output=True)
     values = [*VALUES, "--set", "certificates.apiSecret=api,certificates.storeSecret=store,userId=none",
               "--set", "nodes.volumeExpansion=offline,nodes.forceDelete=false",
@@ -496,7 +496,7 @@ def test_tiered_storage_with_a_key_a_web_identity_and_a_pod_identity(site, s3_ce
                                 "tieredStorage.prefix=new"], capture_output=True, text=True, timeout=600, check=False)
         assert "cannot change while a cluster uses them" in moved.stderr
 
-        irsa, pod_identity = manual_values("A bucket without stored keys")[1::2]
+        irsa, pod_identity = manual_values("Without stored keys on Kubernetes", "reference/store.md")[1::2]
         for file, credentials in ((irsa, {"webIdentity": {"roleArn": ROLE_ARN, "stsEndpoint": s3.url}}),
                                   (pod_identity, {"podIdentity": {"url": f"{s3.url}/v1/credentials"}})):
             old_keys = list(s3.keys)

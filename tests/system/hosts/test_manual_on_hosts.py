@@ -12,7 +12,7 @@ from harness.tiered import s3_mock
 
 LABEL = "run by tests/system/hosts/test_manual_on_hosts.py"
 PAGES = ("hosts/setup.md", "hosts/security.md", "hosts/maintenance.md", "recovery/lost-host.md",
-         "recovery/restoring-a-cluster.md")
+         "operating/bucket.md", "recovery/restoring-a-cluster.md")
 
 
 def with_init_scripts(script):
@@ -176,7 +176,7 @@ def test_a_cluster_goes_through_its_life_as_the_manual_says():
     s3_mock.BUCKET, s3_mock.REGION = "kafka", "us-east-1"
     s3_mock.S3Mock(host="10.0.0.100", port=9000, parent=".")
     Path("s3.credentials").write_text(f"aws_access_key_id={s3_mock.KEY_ID}\naws_secret_access_key={s3_mock.SECRET}\n")
-    manual.run("Backups in a bucket")
+    manual.run("On separate hosts")
     wait_healthy()
 
     replace_host(world, manual, hosts)

@@ -87,7 +87,7 @@ def test_each_item_has_a_fate_and_a_promotion_needs_a_confirmation_for_a_topic_t
     printed = checked.stdout
     assert (checked.returncode, mirror.json("check", "--accept-not-carried-over")["ready"]) == (1, True)
     assert "1 item that is not carried over" in printed and "flush.messages=7 is not copied" in printed
-    assert printed.splitlines()[0] in (Path(__file__).parents[3] / "docs/operating/migration.md").read_text()
+    assert printed.splitlines()[0] in (Path(__file__).parents[3] / "docs/reference/mirrors.md").read_text()
 
     refused = mirror.command("promote", check=False)
     assert refused.returncode == 1 and "--accept-not-carried-over" in refused.stderr

@@ -173,8 +173,8 @@ def test_the_commands_of_the_manual(tiered, tmp_path):
     destroy(old)
     new = beside(tiered, old)
     new.store = old.store
-    restore, *others = examples("recovery/restoring-a-cluster.md", label)
-    run_examples(new, [restore], right, tmp_path)
+    others = examples("recovery/restoring-a-cluster.md", label)
+    run_examples(new, examples("hosts/by-hand.md", label), right, tmp_path)
     wait_backed_up(new)
     run_examples(new, [*examples("operating/backup.md", label), *others], right, tmp_path)
     assert read(new, "orders") == read(new, "earlier-orders") == GOOD
