@@ -169,6 +169,19 @@ static int read_bindings(struct kc *k, struct bindings *b)
 	return b->n > BINDINGS_MAX ? admin_command_usage("these are more than 10000 ACLs", NULL) : CLI_OK;
 }
 
+void acls_add_described(json_t *rows, const struct describe_acls_response *r)
+{
+	for (int32_t i = 0; i < r->resources_n; i++) {
+		const struct describe_acls_response_describe_acls_resource *resource = &r->resources[i];
+
+		for (int32_t j = 0; j < resource->acls_n; j++)
+			acls_add_row(rows, &(struct acl){
+				resource->resource_type, resource->pattern_type, resource->acls[j].operation,
+				resource->acls[j].permission_type, .name = resource->resource_name,
+				.principal = resource->acls[j].principal, .host = resource->acls[j].host });
+	}
+}
+
 static int describe_matches(struct kc *k, const struct acl *filter, json_t *rows)
 {
 	struct describe_acls_request q = {
@@ -184,15 +197,7 @@ static int describe_matches(struct kc *k, const struct acl *filter, json_t *rows
 		return status;
 	if (r.error_code != 0)
 		return kc_refused("cannot list ACLs", r.error_code, r.error_message);
-	for (int32_t i = 0; i < r.resources_n; i++) {
-		const struct describe_acls_response_describe_acls_resource *resource = &r.resources[i];
-
-		for (int32_t j = 0; j < resource->acls_n; j++)
-			acls_add_row(rows, &(struct acl){
-				resource->resource_type, resource->pattern_type, resource->acls[j].operation,
-				resource->acls[j].permission_type, .name = resource->resource_name,
-				.principal = resource->acls[j].principal, .host = resource->acls[j].host });
-	}
+	acls_add_described(rows, &r);
 	return CLI_OK;
 }
 

@@ -177,7 +177,7 @@ bool grants_are_known(struct kc *k, const struct create_acls_request *grants, in
 	return true;
 }
 
-int grants_count_others(struct kc *k, const char *user, const struct create_acls_request *grants)
+static int describe_acls_of(struct kc *k, const char *user, struct describe_acls_response *ret)
 {
 	const struct describe_acls_request q = {
 		.resource_type_filter = ACL_ANY,
@@ -188,10 +188,26 @@ int grants_count_others(struct kc *k, const char *user, const struct create_acls
 		.operation = ACL_ANY,
 		.permission_type = ACL_ANY,
 	};
+
+	return kc_query(k, KAFKA_DESCRIBE_ACLS, 3, &q, ret);
+}
+
+json_t *grants_list(struct kc *k, const char *user)
+{
+	struct describe_acls_response r;
+	json_t *rows = json_array();
+
+	if (describe_acls_of(k, user, &r) == OK)
+		acls_add_described(rows, &r);
+	return rows;
+}
+
+int grants_count_others(struct kc *k, const char *user, const struct create_acls_request *grants)
+{
 	struct describe_acls_response r;
 	int others = 0;
 
-	if (kc_call(k, KC_ANY, KAFKA_DESCRIBE_ACLS, 3, &q, &r) != OK)
+	if (describe_acls_of(k, user, &r) != OK)
 		return 0;
 	for (int32_t i = 0; i < r.resources_n; i++)
 		for (int32_t j = 0; j < r.resources[i].acls_n; j++) {

@@ -16,5 +16,7 @@ bool grants_are_known(struct kc *k, const struct create_acls_request *grants, in
 int grants_count_others(struct kc *k, const char *user, const struct create_acls_request *grants);
 /* A new array, with the members of `moldau acls list`. */
 json_t *grants_to_json(const struct create_acls_request *grants);
+/* Such an array with all ACLs that name the user; empty also if the cluster does not tell. */
+json_t *grants_list(struct kc *k, const char *user);
 
 #endif

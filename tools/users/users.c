@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/strings.h"
+#include "grants.h"
 #include "os/crypto/crypto_os.h"
 #include "tools/client_config.h"
 #include "tools/hosts/administrator.h"
@@ -221,6 +222,31 @@ static int set_user(struct kc *k, const struct cli *c)
 	return report_change(c, users_store_password(k, c, password, only), rows);
 }
 
+static const char *get_text(const json_t *row, const char *key)
+{
+	const char *text = json_string_value(json_object_get(row, key));
+
+	return text ? text : "?";
+}
+
+/* They are not removed: a certificate may have the same principal, and a topic without ACLs may be open to all. */
+static void report_remaining_acls(const char *user, const json_t *acls)
+{
+	if (json_array_size(acls) == 0)
+		return;
+	(void)fflush(stdout);
+	printable_line(stderr, "These ACLs remain, and would apply to a new user named %s:", user);
+	for (size_t i = 0; i < json_array_size(acls); i++) {
+		const json_t *acl = json_array_get(acls, i);
+
+		printable_line(stderr, "  %s %s on %s %s (%s), from host %s", get_text(acl, "permission"),
+			       get_text(acl, "operation"), get_text(acl, "resource_type"), get_text(acl, "name"),
+			       get_text(acl, "pattern_type"), get_text(acl, "host"));
+	}
+	printable_line(stderr, "\"moldau acls remove --allow-principal User:%s\" removes its permissions.", user);
+	printable_line(stderr, "With allow.everyone.if.no.acl.found=true, whatever loses its last ACL is open to all.");
+}
+
 static int delete_user(struct kc *k, const struct cli *c)
 {
 	struct alter_user_scram_credentials_request_scram_credential_deletion deletions[2];
@@ -241,10 +267,21 @@ static int delete_user(struct kc *k, const struct cli *c)
 		deletions[q.deletions_n++].mechanism = m;
 		add_row(rows, str_of(c->args[1]), m, described.results[0].credential_infos[i].iterations);
 	}
-	if (q.deletions_n > 0)
+	if (q.deletions_n == 0) {
+		json_decref(rows);
+		return kc_refused(c->args[1], KAFKA_RESOURCE_NOT_FOUND,
+				  STR("the user has no credential for this mechanism"));
+	}
+	if (q.deletions_n < described.results[0].credential_infos_n)
 		return report_change(c, alter_user(k, &q), rows);
-	json_decref(rows);
-	return kc_refused(c->args[1], KAFKA_RESOURCE_NOT_FOUND, STR("the user has no credential for this mechanism"));
+	/* The ACLs are read first, because a user that deletes itself loses its connection. */
+	json_t *acls = grants_list(k, c->args[1]);
+
+	status = report_change(c, alter_user(k, &q), rows);
+	if (status == CLI_OK)
+		report_remaining_acls(c->args[1], acls);
+	json_decref(acls);
+	return status;
 }
 
 int cmd_users(int argc, char **argv)

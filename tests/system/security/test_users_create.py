@@ -199,6 +199,22 @@ def test_presets_stay_within_the_application_and_inherited_acls_are_named(cluste
     assert f"apply to it too ({len(granted)})" in create(cluster, "presets", "--consume", "orders").stderr
 
 
+def test_the_deletion_of_the_last_credential_lists_the_acls_that_remain(cluster):
+    assert create(cluster, "leaver", "--consume", "logs-*", "--group", "audit").returncode == 0
+    assert "ACL" not in cluster.moldau("users", "delete", "leaver", "--mechanism", "SCRAM-SHA-256").stderr
+    wait_for("one credential is left", lambda: len(cluster.json("users", "list", "leaver")) == 1)
+    deleted = cluster.moldau("users", "delete", "leaver", "--output", "json")
+    assert [row["mechanism"] for row in json.loads(deleted.stdout)] == ["SCRAM-SHA-512"]
+    assert sorted(line.strip() for line in deleted.stderr.splitlines() if line.startswith("  ")) == [
+        "Allow Describe on Topic logs- (prefixed), from host *", "Allow Read on Group audit (literal), from host *",
+        "Allow Read on Topic logs- (prefixed), from host *"]
+
+    _, *advised = deleted.stderr.split('"')[1].split()
+    assert len(cluster.json(*advised)) == 3
+    assert create(cluster, "idler").returncode == 0
+    assert "ACL" not in cluster.moldau("users", "delete", "idler").stderr
+
+
 def test_a_health_probe_with_describe_alone_is_denied_nothing(cluster, tmp_path):
     def count_denials():
         return sum(value for broker in cluster.brokers.values() for name, value in broker.metrics().items()
