@@ -174,8 +174,8 @@ int kc_call(struct kc *k, int32_t node, int16_t key, int version_max, const void
 }
 
 /*
- * A port that wants SASL closes the connection at every request, so waiting would only delay the advice. A broker that
- * is isolated, or that has lost a worker, does respond to DescribeLogDirs.
+ * Tells a port that requires SASL from a broker in trouble, so that the advice to log in comes without retries. Such a
+ * port closes the connection at this request too, while a broker that is isolated, or has lost a worker, responds.
  */
 static bool lacks_login(struct kc *k)
 {

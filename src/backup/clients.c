@@ -49,7 +49,10 @@ static struct restore_report_client *find_or_add(struct backup_restore *r,
 
 static void add_client(struct backup_restore *r, const struct describe_traffic_response_client *seen)
 {
-	/* The command that asks for the restore would count as an earlier `moldau produce` that still runs. */
+	/*
+	 * The id "moldau" is left out. The connection of the command that asks for the restore would otherwise make an
+	 * earlier `moldau produce` look as if it still ran.
+	 */
 	if (seen->connections == 0 || str_is(seen->client_id, "moldau"))
 		return;
 	struct restore_report_client *client = find_or_add(r, seen);

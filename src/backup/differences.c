@@ -75,7 +75,10 @@ static void compare_topic(struct backup_restore *r, const struct source_topic *t
 				       t->stored.replication_factor, r->target.brokers);
 }
 
-/* After `moldau brokers accept-loss` the newest point is whole, and may be empty. */
+/*
+ * Names the last point before each accepted loss. After `moldau brokers accept-loss`, the newest point passes every
+ * check although it lacks the lost records, so the operator would not look for an earlier one.
+ */
 static void note_losses(struct backup_restore *r)
 {
 	struct backup_source *s = &r->source;
@@ -98,7 +101,10 @@ static void note_losses(struct backup_restore *r)
 	}
 }
 
-/* The brokers do not know most patterns, and the sink may be stopped now. Nearly all patterns match a prefix. */
+/*
+ * Warns if the new name begins like the topic's, since nearly all subscription patterns match a prefix. The real
+ * patterns cannot be checked: most are known only to the consumers, which may be stopped now.
+ */
 static void warn_of_patterns(struct backup_restore *r)
 {
 	if (!r->topic || !r->new_name || strcmp(r->topic, r->new_name) == 0)

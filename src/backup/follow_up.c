@@ -22,7 +22,7 @@ __attribute__((format(printf, 2, 3))) static void add_line(struct backup_restore
 
 /* ---- Kafka Streams ---- */
 
-/* So an application's id has only the characters of a topic's name, none of which a shell interprets. */
+/* A group id that passes has only the characters of a topic's name, so it is safe in a printed shell command. */
 static bool is_named_after(struct str topic, const char *group)
 {
 	return str_skip_prefix(&topic, group) && str_has_prefix(topic, STR("-"));
@@ -68,7 +68,10 @@ static bool has_internal_topics(const struct backup_restore *r, const char *grou
 	return false;
 }
 
-/* The state forgets what the application has read there since the point, so it has to read that again. */
+/*
+ * Prints the commands that rewind another input of a Streams application. Its restored state lacks what it has read
+ * from that input since the point, so it has to read those records again.
+ */
 static void advise_input(struct backup_restore *r, const struct backup_offset *o, const struct backup_offset *end)
 {
 	const char *group = o->group, *topic = o->topic;
@@ -98,7 +101,7 @@ static void advise_group(struct backup_restore *r, const struct backup_offset *f
 		reads_topic |= strcmp(o->topic, r->topic) == 0;
 	if (!reads_topic || !has_internal_topics(r, group))
 		return;
-	/* This restore is one of the steps. */
+	/* Restoring an internal topic is itself one of the advised steps, so the advice is not repeated. */
 	if (is_internal_topic_of(r, restore_selected_topic(r), group))
 		return;
 	add_line(r, "# The state of the Kafka Streams application %s has to go back too. While it is stopped, run:",

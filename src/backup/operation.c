@@ -243,7 +243,7 @@ static bool download_topic(struct backup_attempt *a, struct backup_restore *r)
 
 /* ---- a take-back ---- */
 
-/* Adds the obstacles that the listed clients are, and their groups and transactions. */
+/* Adds the clients, groups and transactions that stand in the way of the restore to its obstacles. */
 static bool collect_client_obstacles(struct backup_restore *r, const struct present_topic *present)
 {
 	if (!restore_collect_users(r, present))

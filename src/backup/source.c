@@ -447,7 +447,10 @@ bool backup_has_had_name(const struct backup_topic *topic, struct str name)
 	       (topic->former_name.len > 0 && meta_former_name_is(topic->former_name, name));
 }
 
-/* The topics that `newest` still names have their records. Of the others, only the points are left. */
+/*
+ * Marks the points from which a topic of this name can be restored. Only topics that `newest` still lists count: older
+ * points may name others, but the records of those are gone.
+ */
 static bool mark_points_of_namesakes(struct backup_source *s, const struct backup_source *newest, struct str name,
 				     bool *is_usable)
 {
@@ -713,7 +716,7 @@ static int64_t find_lost_sequence(const struct backup_index *index)
 		return 0;
 	const struct backup_index_history *last = &index->histories[index->histories_n - 1];
 
-	/* A damaged index is listed there too, although the partition has lost nothing. */
+	/* Replacing a damaged index adds a history too, although the partition has lost no record. */
 	return last->lost_ms == index->damaged_ms ? 0 : last->sequence;
 }
 

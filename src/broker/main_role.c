@@ -100,7 +100,10 @@ static void env_hold(struct role_env *env, int fd)
 
 /* ---- accepting clients: the first workers accept, the least loaded one serves ---- */
 
-/* Each new connection wakes all that accept. With one alone, nobody could connect while it is replaced. */
+/*
+ * Few workers accept connections, because each new connection wakes all that do. With only one, no client could connect
+ * while that worker is being replaced.
+ */
 #define ACCEPTING_WORKERS 2
 
 static bool is_leaving(struct child *r, int worker);
@@ -250,8 +253,10 @@ static void open_doors(struct runner *run)
 	}
 }
 
-/* A worker that ends alone: who comes from now on is for the others, or waits for the next one. When the whole
- * broker ends, the supervisor has connections refused instead. */
+/*
+ * Stops accepting connections. If only this worker ends, new ones go to the other workers, or wait for its successor.
+ * When the whole broker ends, the supervisor has them refused instead.
+ */
 static void close_doors(struct child *r)
 {
 	if (strcmp(r->run.calls->name, "worker") != 0)

@@ -30,7 +30,10 @@ struct runner {
 
 /* ---- the group ---- */
 
-/* Marks, or a missing note, may be all that tells of a restore or a new topic. A commit would wipe that out. */
+/*
+ * A restore's marks in the group's offsets, or the lack of the channel's note there, may be the only sign that the
+ * topic was restored or created again. A commit would overwrite that sign, so the history is checked first.
+ */
 static bool must_check_history(const struct channel *ch, const struct group_view *group)
 {
 	if (!group->is_readable)
@@ -49,7 +52,10 @@ static int commit_to_group(struct runner *r)
 	bool may_have_marks = err != OK || group.marks != 0;
 
 	r->doubts_history = must_check_history(ch, &group);
-	/* The topic may have been restored since that check. The note would then vouch for a log that was not read. */
+	/*
+	 * The topic may have been restored since its history was checked. The note of this commit would then claim that
+	 * the offsets belong to a log which the channel has not read.
+	 */
 	if (group.is_readable && ch->has_checked_history) {
 		err = channel_describe_topic(ch);
 		r->doubts_history |= !uuid_eq(&ch->topic.id, &ch->base.topic_id);

@@ -236,7 +236,10 @@ static void note_finding(const struct channel *ch, struct finding *finding, cons
 	finding->text[utf8_copy_valid(str_of(path), sizeof finding->text - 1, finding->text)] = 0;
 }
 
-/* The owner's queries know only the owner's columns. In the channel's own table, second columns are the rule. */
+/*
+ * A bypassed column is reported only in a table that the user has made, whose queries know only the user's columns. In
+ * a table that the channel has made, second columns are expected.
+ */
 static void note_findings(struct channel *ch, const struct decoded *decoded)
 {
 	const struct rows *rows = &ch->rows;

@@ -100,7 +100,10 @@ static bool has_delivered_topic(struct channel *ch, const char *progress_url)
 	return has_delivered;
 }
 
-/* The progress goes by the channel's name. Two channels may be meant, as for two formats, so this only warns. */
+/*
+ * Progress is stored under the channel's name, so a channel with a new name delivers the topic again. This only warns,
+ * because two channels on one prefix may be intended, as for two formats.
+ */
 static void look_for_predecessor(struct channel *ch)
 {
 	const struct str suffix = STR(".progress");

@@ -374,7 +374,10 @@ static void list_overridden_on(const struct node *broker, const struct meta *met
 	add_values(&running, meta, DEFAULTS, META_DEFAULT_BROKER);
 	bool has_dynamic_values = running.n > 0;
 
-	/* Not from the layer, which the cache may still lack when an update ends. */
+	/*
+	 * The values are taken from the cluster's spec, because the cached metadata may still lack the new
+	 * configuration layer when an update ends.
+	 */
 	json_object_foreach(properties, name, value)
 		add_value(&running, name, json_string_value(value), META_STATIC);
 	json_object_foreach(properties, name, value) {

@@ -149,7 +149,10 @@ static bool asks_to_start_afresh(const struct daemon *d)
 	return strcmp(d->options.start_afresh, "true") == 0;
 }
 
-/* A setting that a state has already run with was not given for the loss of that state. */
+/*
+ * Whether an earlier state has already run with start-afresh. The setting is then left over from an earlier loss, and
+ * is no consent to give that state up too.
+ */
 static bool is_afresh_used(const struct daemon *d)
 {
 	if (options_use_kubernetes(&d->options))

@@ -219,7 +219,10 @@ static void probe_listener(struct node *node)
 	node->unreachable = port_probe_attempt(node->probe) >= CONNECT_FAILURES_MAX * patience;
 }
 
-/* By then the session of a process that has ended is gone from the cache. The default timeout is within the lag. */
+/*
+ * The time by which the cached metadata no longer has the session of a process that ends now. Only a configured session
+ * timeout is added, because CACHE_LAG_MS covers the default one.
+ */
 static uint64_t session_end_ms(const struct cluster *cluster)
 {
 	json_t *properties = spec_get_server_properties(cluster_get_spec(cluster));

@@ -218,7 +218,7 @@ static int32_t restore_preferred_leader(struct planner *k, const struct meta_par
 	if (b->cut_off || !partition_is_as_well_connected(p, k->m, preferred))
 		return -1;
 
-	/* Its producers would share a volume with the copies, which would then get less of it (COPY-5). */
+	/* The broker is still copying replicas, which would get less of its volume beside producers (COPY-5). */
 	if (b->is_copying)
 		return -1;
 

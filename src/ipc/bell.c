@@ -336,7 +336,10 @@ _Atomic uint64_t *bell_counters(struct bells *b, unsigned proc)
 	return page_of(b, proc)->counters;
 }
 
-/* The page of the notes has no counters. In their place, this leaves the layout as it is for an upgrade in place. */
+/*
+ * The load is kept in the unused counters of the NOTES page. The shared layout thus stays the same, as an upgrade in
+ * place requires.
+ */
 struct volume_load *bell_volume_load(struct bells *b)
 {
 	_Static_assert(sizeof(struct volume_load) <= BELL_COUNTERS * sizeof(uint64_t), "it fits");

@@ -146,7 +146,10 @@ struct longer_retention file_retention_find_longer(const struct meta *m, const s
 	for (const struct meta_broker *b = m->brokers; b < array_end(m->brokers, m->brokers_n); b++) {
 		if (!is_peer(m, b, self))
 			continue;
-		/* A limit that the other broker has never had is no missed change, but is meant for this disk. */
+		/*
+		 * Another broker's larger size limit counts only if that broker once had this one's. Otherwise this
+		 * broker has missed no change, and its limit was chosen for its own disk.
+		 */
 		if (setting == FILE_RETENTION_SIZE && read_node(m, b->id, FORMER_SIZE) != own)
 			continue;
 		int64_t longer = choose_longer(setting, found.value, read_node(m, b->id, setting));

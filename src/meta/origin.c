@@ -80,7 +80,10 @@ static bool restores_former_topic(const struct restore_operation *op)
 	/* The topic that had the name may be younger than the point, as one that an application has created again. */
 	if (!uuid_is_zero(&op->former_id))
 		return uuid_eq(&op->former_id, &op->source_topic_id);
-	/* Such a topic may have been deleted too. Only a request without a time means the one that was deleted last. */
+	/*
+	 * No topic has the name now, but a younger one may have had it and been deleted too. Only a request without a
+	 * time is sure to restore the topic that was deleted last.
+	 */
 	return op->at_ms <= 0 && op->until_ms <= 0;
 }
 

@@ -377,7 +377,7 @@ static void print_partitions(const struct survey *s, const struct report *r)
 		       r->partitions.under_replicated, s->is_partial ? ", of the topics that you may describe" : "");
 }
 
-/* It stands before the problems, whose advice gives the records up. */
+/* This is printed before the problems, so that the operator sees it before their advice to accept a loss. */
 static void offer_backup(const struct report *r)
 {
 	char time[BACKUP_TIME_BYTES];

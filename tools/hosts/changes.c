@@ -270,7 +270,7 @@ int hosts_renew(const struct cli *c)
 		return finish(&d, "They need no restart.", NULL, "");
 	const char *trusted = directory_file(&d, DIRECTORY_CLIENTS_CA);
 
-	/* The checks would pass, since the administrator has the new CA already. */
+	/* --apply would lock the clients out and still pass its checks, since the administrator has the new CA. */
 	if (cli_has(c, "apply"))
 		hosts_fail(CLI_FAILED, "the clients need the new CA before the hosts can use it", trusted,
 			   "Let all clients trust that file too, and then run \"moldau hosts apply\".");

@@ -143,7 +143,10 @@ static const char *locate_last_read(const struct directory *d, int node, const c
 	return hosts_format("%s/" EDITS_LAST_READ "/%d-%s", d->path, node, name);
 }
 
-/* A copy counts only until the host gets another archive or goes back, which would otherwise look like edits. */
+/*
+ * The first line of the saved copy of a host's settings, which identifies the installed archive. After another archive
+ * or a rollback the copy no longer matches, so those changes are not taken for edits on the host.
+ */
 static const char *format_heading(const struct surveyed_host *found)
 {
 	const char *manifest = hosts_read(hosts_path(found->files, HOSTS_MANIFEST));

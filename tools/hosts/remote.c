@@ -66,7 +66,7 @@ static void write_remembered(void)
 		hosts_warn("cannot write %s, so give --ssh again next time", to_remember.path);
 }
 
-/* Only at the exit, since a command that had to be killed may have hung in that very SSH. */
+/* Saves --ssh for later commands, but only at the exit: a command that was killed may have hung because of it. */
 void remote_remember_option(const struct cli *c)
 {
 	if (!cli_has(c, "ssh") || cli_has(c, "dry-run") || to_remember.path)

@@ -188,7 +188,7 @@ static void retire(const struct directory *d)
 	d->inventory->rotation = ROTATION_KEYS;
 }
 
-/* The report tells the operator to delete the former key. */
+/* The new key must be known to work, because the final report tells the operator to delete the former one. */
 static void check_new_bucket_key(const struct directory *d)
 {
 	if (cli_has(d->cli, "bucket-credentials") && !rollout_check_host(d, d->inventory->hosts, CHECK_BUCKET))

@@ -67,7 +67,10 @@ void disk_health_add_lag(struct disk_health *health, const struct disk_lag *lag,
 	if (health->state >= META_DISK_SLOW && health->lagging < DISK_HEALTH_STANDING_POLLS)
 		return;
 	health->good = 0;
-	/* Where all volumes fall behind, each broker must know that of the others before it finds itself slow. */
+	/*
+	 * A disk is reported as busy before it can become slow. If all volumes fall behind together, each broker thus
+	 * learns that the others are not well either, and does not blame its own disk.
+	 */
 	if (health->state == META_DISK_OK)
 		health->state = META_DISK_BUSY;
 	if (health->state == META_DISK_BUSY && health->lagging >= DISK_HEALTH_LAGGING_POLLS)

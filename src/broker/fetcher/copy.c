@@ -149,7 +149,10 @@ static void note_measurement(struct copier *c, struct replica *r, const struct f
 	c->is_measured = data->bytes_left >= 0;
 	if (c->is_measured)
 		bytes = (uint64_t)min(data->bytes_left, INT64_MAX / 1000000);
-	/* The leader could not open its files. The next measurement would look like an immense inflow. */
+	/*
+	 * The leader reports 0 if it could not open its files. If that were stored, the next measurement would count
+	 * the whole backlog as newly produced.
+	 */
 	if (bytes == 0)
 		bytes = copy->bytes_left;
 	if (copy->bytes_left + copy->excess_bytes > 0 && copy->measured_us != 0) {

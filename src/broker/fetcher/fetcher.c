@@ -161,7 +161,10 @@ static void begin_following(struct source *s, struct replica *r, const struct im
 	source_touch(r);
 	part_wait(f->env->table, r->slot);
 	part_set_copy_progress(f->env->table, r->slot, (struct part_copy_progress){ 0 });
-	/* It may be far behind, and in-sync replicas would wait for the leader's disk with it (COPY-1). */
+	/*
+	 * A replica outside the ISR may be far behind, so it is fetched as a copy. In a shared request, the in-sync
+	 * replicas would wait while the leader reads its old records from disk (COPY-1).
+	 */
 	if (!image_in_sync(part, f->env->node_id))
 		copy_begin(r);
 }

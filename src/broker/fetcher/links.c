@@ -236,7 +236,10 @@ static bool watch_overdue_leaders(struct fetcher *f)
 		}
 		if (s->responded)
 			check_reports_connection(s);
-		/* A Fetch after a pause may be a moment old. A healthy leader would then be suspected. */
+		/*
+		 * Silence counts only if a Fetch was in flight at the last tick too. One that was sent a moment ago,
+		 * after a pause, would make a healthy leader look silent.
+		 */
 		bool has_waited = s->fetching && s->was_fetching;
 
 		s->was_fetching = s->fetching;

@@ -92,7 +92,10 @@ static void on_header_warmed(struct disk_op *op, int err)
 {
 	struct cold_header *cold = op->buf;
 
-	/* A digest may need many pages. If each doubled the pause, a copy would stand still for seconds. */
+	/*
+	 * A successful read resets the backoff. A digest may need many cold pages, and if each of them doubled the
+	 * backoff, a copy would stand still for seconds.
+	 */
 	if (err == OK)
 		cold->f->replicas[cold->slot].backoff_us = 0;
 	cold->f->warming--;

@@ -55,7 +55,10 @@ static void note_wait(struct budget_waits *w, uint64_t wait_us, bool is_undistur
 {
 	bool is_far_shorter = wait_us + slack_us[BUDGET_COMMIT] < percentile_us(w, 50) / 4;
 
-	/* Beside a burst in each second, they would never come in a row. */
+	/*
+	 * A longer wait lowers the count by one, and does not reset it. With a burst of records in each second, enough
+	 * short waits would never come in a row.
+	 */
 	if (is_far_shorter)
 		w->far_shorter++;
 	else if (w->far_shorter > 0)
@@ -69,7 +72,10 @@ static void note_wait(struct budget_waits *w, uint64_t wait_us, bool is_undistur
 	w->silent_us = 0;
 }
 
-/* Long waits end in few periods, and count for those between. The pause between two bursts is no queue. */
+/*
+ * Whether the last measured wait still applies. While waits are long, none ends in most periods, so the last one counts
+ * for as long again as it took. A longer silence is a pause between bursts, and not a queue.
+ */
 static bool is_waiting(const struct budget_waits *w)
 {
 	return w->silent_us <= w->last_us;
@@ -130,7 +136,10 @@ static uint64_t left_by_producers(const struct budget_rate *r, uint64_t bytes_pe
 
 static uint64_t lower_rate(struct budget_rate *r, uint64_t rate, uint64_t least)
 {
-	/* Steps from a rate that is not used up would take seconds to have any effect. */
+	/*
+	 * The reduction starts from what background work really uses. From a higher allowance, it would take seconds to
+	 * have any effect.
+	 */
 	rate = min(rate, r->background_bytes_per_s);
 	rate -= rate / 4;
 	r->calm_periods = 0;
@@ -159,7 +168,10 @@ static uint64_t raise_rate(struct budget_rate *r, uint64_t rate, uint64_t percen
 {
 	must(percent <= 100 && rate > 0);
 	r->harmless_bytes_per_s = max(r->harmless_bytes_per_s, min(rate, r->background_bytes_per_s));
-	/* On a volume that is nearly idle between them, queues with another cause would wear the ceiling down. */
+	/*
+	 * An idle period counts as several calm ones, so that the ceiling is given up sooner. On a nearly idle volume,
+	 * occasional queues with another cause would otherwise keep lowering it.
+	 */
 	r->calm_periods += is_idle(r) ? IDLE_WEIGHT : 1;
 	if (r->ceiling_bytes_per_s != 0 && r->calm_periods <= CEILING_PERIODS)
 		return creep_up(r);
@@ -167,7 +179,10 @@ static uint64_t raise_rate(struct budget_rate *r, uint64_t rate, uint64_t percen
 	/* The nearer the wait is to its limit, the less of the room is taken: an excess is found a second late. */
 	uint64_t taken_percent = max(100 - percent, UINT64_C(50));
 
-	/* Light producers build up no backlog in that second. A disk with slow syncs would otherwise start slowly. */
+	/*
+	 * With few produced bytes, the rate rises faster, since a second of excess builds up no backlog. Background
+	 * work on a disk with slow syncs would otherwise start slowly.
+	 */
 	taken_percent = max(taken_percent, 200 * rate / (rate + 4 * r->producer_bytes_per_s));
 	return rate + min(room * taken_percent / 100, rate);
 }

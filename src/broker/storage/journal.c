@@ -264,7 +264,10 @@ static bool is_round_due(struct journaler *j, uint64_t now_us)
 
 	if (j->unfinished == 0)
 		return true;
-	/* Overlaps cost requests. Without any, a small record beside a bulk producer waits for two long syncs. */
+	/*
+	 * On a saturated volume, rounds overlap less often, because each costs requests. They must still overlap, or a
+	 * small record beside a bulk producer would wait for two long syncs.
+	 */
 	if (is_saturated(j))
 		due_us = max(due_us, j->began_us + SATURATED_OVERLAP_US);
 	if (j->rotate_due && !j->resetting)	/* under steady load the files would never take turns */
@@ -336,7 +339,7 @@ void journal_look(struct storage *st)
 
 	if (use.permille < ROTATE_PERMILLE)
 		return;
-	/* A quick volume fills the rest before the next tick. */
+	/* This cannot wait for the next tick, because a fast volume would fill the rest of the file before then. */
 	st->journaler->recycle_due = true;
 	if (use.is_other_free)
 		st->journaler->rotate_due = true;

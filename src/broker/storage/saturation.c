@@ -124,7 +124,10 @@ static void note_slow_period(struct saturation *s, uint64_t now_us)
 {
 	/* Less than the queue, so that it ends with it; and of two periods, so that one stall does not raise it. */
 	s->gather_us = min(s->queue_us[0], s->queue_us[1]) * GATHER_PERCENT / 100;
-	/* This wait counts as time in the queue. On a disk that is merely slow, it would lengthen itself fourfold. */
+	/*
+	 * The time for gathering batches needs this bound, because it is itself measured as time in the queue. On a
+	 * disk that is merely slow, that feedback would make it four times as long.
+	 */
 	s->gather_us = min(s->gather_us, (uint64_t)s->partitions * PARTITION_GATHER_US);
 	if (saturation_is_queue_long(s))
 		s->was_queue_long = true;
@@ -191,7 +194,10 @@ bool saturation_may_defer(const struct saturation *s, const struct saturation_wa
 {
 	if (w->bytes == 0 || now_us < w->needed_until_us)
 		return false;
-	/* If all that were deferred were synced as soon as the load fell, they would be a load themselves. */
+	/*
+	 * Appends for which no commit waits stay deferred when the load falls. Syncing them all at that moment would
+	 * load the volume again.
+	 */
 	if (w->is_unawaited)
 		return true;
 	bool is_near_limit = s->was_loaded && now_us < s->defers_until_us;

@@ -484,7 +484,7 @@ void sync_take_notes(struct storage *st)
 		storage_look(st, slot);
 }
 
-/* It begins behind the last slot that got a sync, or the same slots would be left out at each look. */
+/* Each pass begins after the last slot that got a sync. Otherwise the same slots would be left out every time. */
 static void look_at_each_active(struct storage *st)
 {
 	uint32_t count = st->active_n, first = st->first_active, kept = 0;

@@ -165,7 +165,10 @@ static bool stuck(const struct super *s, int child, uint64_t now_ms, const struc
 	const struct super_child *c = &s->child[child];
 	uint64_t limit = s->hang_ms * (c->role == SUPER_STORAGE ? STORAGE_PATIENCE : 1) *
 			 (s->overloaded ? OVERLOAD_PATIENCE : 1);
-	/* Among twenty busy processes, a step of half a second would otherwise count as a hang. */
+	/*
+	 * Time in which the child has waited for a CPU extends the limit. Among twenty busy processes, half a second of
+	 * work would otherwise count as a hang.
+	 */
 	uint64_t starved_ms = seen->cpu_wait_ms - c->cpu_wait_from_ms;
 
 	return silence(s, child, now_ms, seen->beat_ms) > limit + starved_ms && now_ms - c->waited_ms > limit;

@@ -36,10 +36,13 @@ uint32_t fetch_pay_for_copy(const struct fetch *f)
 
 void fetch_plan_cold_read(const struct fetch *f, bool is_for_header, struct disk_op *op)
 {
-	/* An in-sync follower must not wait, and a copy pays for its response. */
+	/*
+	 * Only consumers' reads wait for the budget. An in-sync follower must not wait, and a replica that catches up
+	 * is charged for its whole response instead.
+	 */
 	if (f->replica_id < 0)
 		op->lane = DISK_LANE_BUDGETED;
-	/* A cold header brings a megabyte, which may be many pieces at once. */
+	/* Reading a cold header reads a megabyte ahead, which may be far more than the copy has asked for. */
 	if (is_for_header && fetch_is_copy(f))
 		op->len = (uint32_t)min((uint64_t)op->len, f->max_bytes + HEADER_SEARCH_BYTES);
 }

@@ -55,7 +55,10 @@ static bool find_topic(const struct image *im, struct reflect topic, struct imag
 	return image_topic_by_name(im, reflect_str(topic, "name"), ret);
 }
 
-/* Restored records get the restored topic's leader epochs. If the kept one's have reached those, nothing is proven. */
+/*
+ * Whether the epoch proves that a position is from the kept topic. Restored records have the restored topic's leader
+ * epochs, so this can be told only while the kept topic's epochs are all below those.
+ */
 static bool is_epoch_of_kept_topic(const struct image *im, const struct image_topic *restored, int32_t partition,
 				   int64_t epoch)
 {
@@ -103,7 +106,7 @@ static int16_t check_positions(const struct req *q, struct reflect committed)
 	/* The positions are those of the kept topic, so the group would skip records of the restored one. */
 	if (topic.origin.restored_ms > client->positions_stamp)
 		return KAFKA_UNKNOWN_MEMBER_ID;
-	/* A removed member that has connected anew has brought its positions along. */
+	/* A member that the take-back has removed still has its old positions, even on a new connection. */
 	if (client->was_member && !client->has_positions)
 		return KAFKA_UNKNOWN_MEMBER_ID;
 	/* Outside a group, only the leader epoch of a position shows that it is outdated. */
@@ -159,7 +162,10 @@ static bool intercept_commit(struct req *q)
 	struct reflect commit = reflect_of(type, q->version, request);
 	struct reflect_array topics = reflect_array(commit, "topics");
 
-	/* The coordinator refuses a member that the take-back has removed. aiokafka then commits as none. */
+	/*
+	 * A member's commit is left to the coordinator, which refuses it if the take-back has removed the member. The
+	 * connection is marked, because aiokafka then commits again without a member id.
+	 */
 	if (reflect_has(commit, "member_id") && reflect_str(commit, "member_id").len > 0) {
 		q->conn->stale.was_member = true;
 		return false;
@@ -236,7 +242,7 @@ bool stale_client_hide_id(const struct req *q, const struct image_topic *topic)
 
 /* ---- health ---- */
 
-/* It tells the problems of a topic's clients apart. */
+/* A number for the client, so that two clients of one topic are reported as two problems. */
 static int32_t number_of(const struct conn *c)
 {
 	return c->traffic.client ? (int32_t)(c->traffic.client->key >> 33) : 0;

@@ -69,7 +69,10 @@ static enum likeness compare_names(const json_t *column, const char *name)
 	return LIKE_NOTHING;
 }
 
-/* The only column that is so like the name, unless another field is as like it; otherwise -1. */
+/*
+ * Returns the column whose name matches `name` with exactly this likeness. Returns -1 if there is none, if there are
+ * several, or if another field matches that column at least as well.
+ */
 static int find_alike(const json_t *columns, const json_t *fields, const char *name, enum likeness likeness)
 {
 	int found = -1;

@@ -157,7 +157,10 @@ static int plan_field(struct step *step, size_t source, const json_t *fields, co
 	const json_t *column = json_array_get(columns, (size_t)first);
 	enum column_fit fit = columns_judge_fit(type, json_object_get(column, "type"));
 
-	/* Queries may read only the second column that 0.7.0 made, and would silently get nulls. */
+	/*
+	 * If release 0.7.0 has made a second column for this field, that column keeps getting every value. Queries that
+	 * read only that one would otherwise silently get nulls.
+	 */
 	if (!is_required(column) && columns_were_kept_apart(type, json_object_get(column, "type")))
 		second = columns_find_second(columns, column, type, FITS_NEVER);
 	bool takes_all = second >= 0;

@@ -270,7 +270,10 @@ static int ensure_own_columns(struct channel *ch)
 	}
 }
 
-/* The rows that had a generation have none in a new column of that name, and would pass for the oldest. */
+/*
+ * Whether the column of generations was dropped and added again. The earlier rows are null in the new column, and would
+ * be taken for rows of the oldest generation.
+ */
 static bool has_dropped_generations(const json_t *metadata)
 {
 	const json_t *schemas = json_object_get(metadata, "schemas"), *id = NULL;

@@ -80,7 +80,10 @@ static bool follows_commit(const json_t *snapshot, const struct progress *progre
 	return get_sequence(snapshot) <= progress->snapshot_sequence + 1;
 }
 
-/* A sink's commit adds rows, and it takes a second commit to hide them. */
+/*
+ * Whether a sink's commit may be among the expired snapshots. Such a commit adds rows, so it shows in the table's row
+ * count, unless a second commit may have removed rows.
+ */
 static bool may_hide_turn(const json_t *table, const char *name, const json_t *oldest, const struct progress *progress)
 {
 	int64_t expired_commits = get_sequence(oldest) - progress->snapshot_sequence - 1;

@@ -56,7 +56,10 @@ static void part_at(const struct facts *facts, size_t partition, struct plan_ran
 
 	must(!range->is_kept && range->undone == 0);
 	range->shared = shared;
-	/* Under the same id, the channel may have read on in the restored log before it has seen the marks. */
+	/*
+	 * If the topic has kept its id and nothing shows a divergence, the position stays. The channel may have read on
+	 * in the restored log before it saw the restore's marks.
+	 */
 	if (!facts->has_new_id && !evidence_has_diverged(evidence)) {
 		keep_position(range, position);
 	} else if (shared <= position.last) {
@@ -166,7 +169,10 @@ static void place_note(struct facts *facts)
 
 	if (strcmp(facts->group->series, base->series) != 0)
 		return;
-	/* Release 0.7.0 went on after a restore without a new generation, so the note may be from before that one. */
+	/*
+	 * Release 0.7.0 did not begin a new generation after a restore. If the topic has now been restored again, a
+	 * note of generation 0 may be from before the first restore, and so is not used.
+	 */
 	bool was_restored = progress_get_position(base, 0).epoch >= RESTORED_EPOCH_LEAST;
 
 	if (base->generation == 0 && was_restored && facts->has_new_id && facts->group->marks != 0)
@@ -283,12 +289,17 @@ static json_t *format_log(const struct progress *base, const json_t *log, const 
 		json_int_t delivered = progress_get_position(base, i).next;
 
 		if (log) {
-			/* What the last log has shared with that one was delivered too. */
+			/*
+			 * Records that this earlier log shares with the last one may have been delivered from either.
+			 */
 			delivered = min(delivered, get_end(before, i, SHARED_END));
 			delivered = max(delivered, get_end(before, i, DELIVERED_END));
 			shared = min(shared, get_end(before, i, SHARED_END));
 		}
-		/* Without a restore's end, the new log may share more than is known, and deliver that. */
+		/*
+		 * Unless a restore's end offset says where the logs part, they may share more records than is known.
+		 * Any record of the earlier log may then get delivered from the new one.
+		 */
 		if (i < plan->n && plan->ranges[i].restored_end != plan->ranges[i].shared && !plan->is_new_start)
 			delivered = INT64_MAX / 2;
 		/* A restore has taken the connector's offsets back, so nothing says how far it had got. */

@@ -115,7 +115,10 @@ static int find_given_offsets(struct channel *ch, struct plan *plan, int64_t *re
 {
 	const struct channel_settings *settings = ch->settings;
 	struct offset_query *found = NULL;
-	/* The plan's ends were asked first. Afterwards, they would skip what was written between the two requests. */
+	/*
+	 * The time is looked up after the plan's ends were read. In the other order, a partition without a match would
+	 * go on at an end beyond the records that were written between the two requests.
+	 */
 	int err = settings->resume_from >= 0 ? list_offsets(ch, settings->resume_from, plan->n, &found) : OK;
 
 	for (size_t i = 0; err == OK && i < plan->n; i++) {
@@ -155,8 +158,8 @@ static bool repeats_all_unknown(const struct plan *plan)
 }
 
 /*
- * A position before all records may be only another way to say "from the start", which doubles them. It is right if the
- * log begins after the destination has got its last record.
+ * A given position before all records makes the channel deliver the whole log, which may double rows. So it is accepted
+ * only if the log begins after the time at which the destination got its last record.
  */
 static int require_newer_log(struct channel *ch, struct plan *plan)
 {

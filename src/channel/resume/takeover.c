@@ -259,7 +259,10 @@ static int ask_operator(struct channel *ch, const struct other_group *group)
 	return err;
 }
 
-/* The channel's creator may have no right to the group. So this login tells only whether it reads other topics. */
+/*
+ * The channel's creator may lack the permission to see the sink's group. So the separate login for that group is used
+ * only to find out whether the sink reads other topics, and never to take its offsets.
+ */
 static int judge_unreadable_sink(struct channel *ch, bool *ret_must_reload)
 {
 	const char *name = ch->others.sink_group;
@@ -281,7 +284,7 @@ static int judge_sink(struct channel *ch, const struct other_group *group, int r
 {
 	if (read_result == E_PERM && !ch->has_opened)
 		return judge_unreadable_sink(ch, ret_must_reload);
-	/* A sink that keeps committing while the channel runs takes no turns with it. */
+	/* A sink that keeps committing while the channel runs is not its stand-in, and is ignored from then on. */
 	if (read_result == E_PERM)
 		return ++ch->hidden_sink_commits < COMMITS_BESIDE_LEAST ? OK : ignore_sink(ch, ret_must_reload);
 	if (read_result != OK)

@@ -111,7 +111,10 @@ static void add_tails(const struct channel *ch, const struct plan *plan, json_t 
 	}
 }
 
-/* Unless the channel delivers revived records again, their undone rows are the only ones that they have. */
+/*
+ * Whether the conditions that select earlier undone rows still hold. A later restore may bring those records back. If
+ * the channel does not deliver them again, deleting the undone rows would delete their only rows.
+ */
 static bool keeps_earlier_conditions(const struct plan *plan)
 {
 	for (size_t i = 0; i < plan->n; i++)
@@ -127,7 +130,10 @@ void undone_give_up(struct progress *progress)
 	progress->first_generation = GENERATIONS_MIXED;
 }
 
-/* Release 0.7.0 went on in a new topic without a new generation. It has then delivered more than there are offsets. */
+/*
+ * Whether rows of several topics of this name share a generation. Release 0.7.0 went on in a new topic without a new
+ * generation, which shows in more delivered rows than the topic has offsets.
+ */
 static bool has_mixed_rows(const struct progress *base)
 {
 	int64_t left = base->rows;

@@ -29,7 +29,10 @@ static bool has_refused_stop(const struct cluster *cluster, enum node_kind kind)
 /* KUBE-7 */
 static enum budget_plan plan_budget_for_others(struct launcher *l, const struct cluster *cluster, enum node_kind kind)
 {
-	/* A restart costs no machine, and the trouble of others must not block a change of this cluster. */
+	/*
+	 * The budget opens for a planned stop that it has refused. Unlike a drain, a restart removes no machine, and
+	 * other nodes that wait must not block a change of this cluster.
+	 */
 	if (has_refused_stop(cluster, kind) || mutant(ALLOWS_NEXT_DRAIN))
 		return BUDGET_OPEN;
 	for (const struct node *node = cluster->nodes; node; node = node->next)

@@ -253,7 +253,10 @@ static json_t *ensure_affinity(json_t *spec, const char *kind)
 	return ensure_member(ensure_member(spec, "affinity", json_object()), kind, json_object());
 }
 
-/* Terms are alternatives, so each of the operator's gets the requirement. Takes that over. */
+/*
+ * Adds the requirement to every term of the node affinity, because a machine needs to match only one term. Takes
+ * ownership of `requirement`.
+ */
 static void require_of_machine(json_t *spec, const char *list, json_t *requirement)
 {
 	json_t *required = ensure_member(ensure_affinity(spec, "nodeAffinity"), REQUIRED, json_object());

@@ -81,7 +81,7 @@ static bool can_leave_terminating_volume(const struct node *node)
 		return true;
 	struct replica_summary replicas = plan_summarize_replicas(meta, node->id);
 
-	/* What it has left on a lost machine must not keep it from going back there. */
+	/* Replicas that the broker has left on a lost machine's volume must not keep it from returning there. */
 	if (node_get_stranded_volume(node) != 0)
 		return replicas.needed == replicas.left_behind;
 	return replicas.needed == 0;
@@ -131,7 +131,10 @@ static bool is_another_filling(const struct operation *op)
 	for (const struct operation *other = op->cluster->operations; other; other = other->next) {
 		if (other == op || !other->running || !other->node)
 			continue;
-		/* They share no data, and the next machine may go before a broker's copy ends (HEAL-1). */
+		/*
+		 * Brokers and quorum nodes share no data, so they do not wait for each other. The next machine could be
+		 * deleted before a broker's copy has ended (HEAL-1).
+		 */
 		if (other->node->kind != op->node->kind && !mutant(WAITS_FOR_OTHER_KIND))
 			continue;
 		if (json_is_false(operation_get_storage_reused(other)) ||
@@ -211,7 +214,10 @@ static enum step_result fence_working_node(struct operation *op)
 		step_set_detail(op, "waiting to see whether %s works", node->name);
 		return STEP_WAIT;
 	}
-	/* Its budget is closed, and opens only briefly after a refusal (KUBE-7). The next healing would miss that. */
+	/*
+	 * This node's disruption budget is closed, and opens only briefly after a refused stop (KUBE-7). So this
+	 * healing keeps trying, since a later one would miss that moment.
+	 */
 	if (node->process.stop_obstacle && node->has_left_only_copy) {
 		step_set_detail(op, "%s %s", node->name, node->process.stop_obstacle);
 		return STEP_WAIT;

@@ -126,7 +126,10 @@ enum step_result trial_observe(struct operation *op)
 	return STEP_DONE;
 }
 
-/* Whether the change is to blame that a node which serves is not ready. One that is catching up may take hours. */
+/*
+ * Whether it is the change's fault that a serving node is not ready. A node that is catching up does not count, since
+ * that may take hours with any change.
+ */
 static bool is_kept_unready(const struct operation *op, const struct node *node)
 {
 	if (node->process.has_unready_sidecar)

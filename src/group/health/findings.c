@@ -383,7 +383,7 @@ static bool points_to_record(const struct tally *tally, bool commits_other_parti
 {
 	if (tally->partitions != 1 || !knows_record(tally) || !tally->worst.observed->progress.has_record)
 		return false;
-	/* The reader of a group without members may be somebody else's. */
+	/* If no member owns the partition, the reader that was seen may belong to another application. */
 	if (!tally->worst.owner)
 		return false;
 	if (tally->verdict.reading == READING_AGAIN)

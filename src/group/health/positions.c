@@ -90,7 +90,10 @@ static void add_topic(struct positions *all, const struct uuid *id)
 		partition_set_add(&all->topics, (struct set_partition){ .topic = *id });
 }
 
-/* A classic group's leader may assign only its own topics. Most members subscribe as the one before them does. */
+/*
+ * Adds the topics of all members of a classic group, whose leader may have assigned only those that it subscribes to
+ * itself. A member with the same subscription as the one before it is skipped, to save time.
+ */
 static void add_subscribed_topics(struct positions *all)
 {
 	const struct gmember *previous = NULL;
@@ -304,7 +307,10 @@ static void find_reader(struct position *position)
 	in->is_only_reader = recent == 1;
 }
 
-/* A consumer that is no member is known only by the offset to which it goes back. Anybody may go back to the start. */
+/*
+ * A consumer that is no member of the group is recognized only by its return to the group's committed offset. That
+ * proves nothing if the offset is the log's start, where any consumer may begin.
+ */
 static void find_outside_reader(struct position *position)
 {
 	struct lag_input *in = &position->input;

@@ -303,7 +303,10 @@ struct succession {
 /* The latest departure comes first. */
 static void add_departure(struct succession *succession, const struct rebalance *r)
 {
-	/* No deployment makes a member hang, so there it does not matter since when it was one. */
+	/*
+	 * A member that has hung counts as having joined at most one poll interval ago. No deployment makes members
+	 * hang, so a longer overlap with other members must not merge their departures.
+	 */
 	int64_t joined_ms = r->event.joined_ms;
 
 	if (has_hung(r))

@@ -108,7 +108,10 @@ static const struct {
 enum lag_rule lag_decide(const struct lag_facts *f)
 {
 	must(f->window_ms > 0 && f->limit_ms >= LAG_UNLIMITED);
-	/* A job may end without leaving, and a delay may be made by going back. Its owner must be able to say so. */
+	/*
+	 * Within a group's own limit, no rule applies. Its owner can thus allow what looks like a fault, such as a job
+	 * that ends without leaving the group, or a consumer that seeks back to delay records.
+	 */
 	if (f->limit_ms != LAG_NO_LIMIT && !is_past_limit(f))
 		return RULE_NONE;
 	for (enum lag_rule rule = RULE_NONE + 1; rule < LAG_RULES; rule++)

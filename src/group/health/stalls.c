@@ -205,7 +205,7 @@ void stall_add_facts(const struct lag_progress *p, const struct lag_input *in, s
 	facts->has_stopped = p->has_stopped;
 	facts->silent_ms = in->silent_ms;
 	facts->unassigned_ms = in->has_owner ? 0 : p->unassigned_for_ms;
-	/* The other facts outlast the restart of a consumer, but not its end. */
+	/* The facts below survive a consumer's restart, but not a whole window without any consumer. */
 	if (in->now_ms - p->held_ms >= in->window_ms)
 		return;
 	facts->is_going_back = p->reading == READING_AGAIN || in->fruitless_runs >= FRUITLESS_RUNS_MIN;

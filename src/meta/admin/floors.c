@@ -27,7 +27,7 @@ static struct str find_obstacle(struct control *x, const struct meta_topic *t, c
 			return STR("The offsets are too high.");
 		if (topic_is_restoring(t->mirror))
 			continue;
-		/* Its clients would notice a gap that no recovery explains. */
+		/* A partition that has a leader gets no gap, since its clients would see offsets jump for no reason. */
 		if (q->floors[p] > t->parts[p].offset_floor && is_led(x->m, &t->parts[p]))
 			return STR("The partition is in use.");
 	}

@@ -435,7 +435,7 @@ static int evict_pages(struct disk_os *d, const struct disk_op *op)
 	return err;
 }
 
-/* Only compaction makes the two calls that wait. */
+/* Only compaction calls d_write_behind() and d_read_ahead(), so both are charged to it. */
 static struct pieces_os_payer compaction_payer(const struct disk *d)
 {
 	return (struct pieces_os_payer){ ((const struct disk_os *)d)->budget, true };

@@ -45,7 +45,10 @@ static void wait_for_turn(struct pieces_os_payer payer, uint64_t bytes, uint64_t
 		(void)usleep((useconds_t)min(us, deadline_us - began_us));
 }
 
-/* The advice reads only what it names, but a read that misses the cache reads ahead. */
+/*
+ * Brings a piece into the page cache, and waits for its last byte. It uses posix_fadvise(), which reads only the given
+ * range, because a plain read that misses the cache would read ahead beyond the budget.
+ */
 static bool read_piece(const struct budget *budget, int file, uint64_t off, uint64_t bytes)
 {
 	static pthread_mutex_t one_at_a_time = PTHREAD_MUTEX_INITIALIZER;

@@ -206,7 +206,10 @@ static bool is_new_machine(void)
 		return true;
 	struct properties settings = hosts_read_settings(HOSTS_ETC "/" HOSTS_BROKER_CONF);
 
-	/* The package's example settings name the same directory as those of the machine that had the volume. */
+	/*
+	 * A new machine with the old volume seems to have data, because the package's example settings name the same
+	 * directory. Unlike a configured host's settings, they lack metrics.listeners.
+	 */
 	return !hosts_setting(&settings, "metrics.listeners") && volume_is_from_elsewhere(HOSTS_ETC);
 }
 

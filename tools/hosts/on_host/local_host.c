@@ -178,7 +178,10 @@ void local_host_remember_settings(enum service service)
 		return;
 	const char *late_edits = local_host_late_edits(service);
 
-	/* Once an archive has these edits, nothing else would tell that the daemon may lack them. */
+	/*
+	 * Edits from after the daemon's start are recorded. Once an archive has them too, no difference between the
+	 * files would show that the daemon still needs a restart.
+	 */
 	if (late_edits)
 		hosts_write(hosts_format("%s" LATE_EDITS, remembered_settings(service, pid)), late_edits);
 	hosts_write(remembered_settings(service, pid), text);

@@ -367,7 +367,10 @@ static void check_result(const struct application *a)
 			   "Correct what is said above, and run \"moldau hosts apply\" again.");
 }
 
-/* The host takes its file for what the broker runs with, unless it has seen that broker start. */
+/*
+ * Restarts a broker that has not loaded an edit of its file. The host cannot notice that itself: unless it has seen the
+ * broker start, it assumes that the broker runs with the file's settings.
+ */
 static void restart_for_edit(const struct application *a, struct target *t)
 {
 	const struct rollout_change change = { .restarts = true, .needs_login = true };
@@ -490,7 +493,7 @@ int apply_directory(const struct directory *d)
 	read_hosts(&a);
 	must(a.n > 0);
 	check_hosts_match(&a);
-	/* It works, and the commands that a later failure suggests need it. */
+	/* --ssh has worked by now. It is remembered here, since the commands that a failure suggests need it. */
 	remote_remember_option(d->cli);
 	if (lacks_lease && a.has_quorum)
 		hosts_warn("this machine does not reach the quorum, so let nobody else change the hosts now");

@@ -272,7 +272,10 @@ const char *client_check_health(const struct client_check *check, const struct h
 	json_array_foreach(json_object_get(report, "details"), i, problem) {
 		if (strcmp(get_text(problem, "severity"), "error") != 0)
 			continue;
-		/* Once one broker has a bucket, all others report this. Otherwise no host could be the first. */
+		/*
+		 * Once one broker has a bucket, all others report this error. If it counted during a rollout, the first
+		 * host to get the bucket would always fail its check.
+		 */
 		if (check->is_in_rollout && strcmp(get_text(problem, "code"), "backup_impossible") == 0)
 			continue;
 		const char *key = hosts_format("%s %s %d", get_text(problem, "code"), get_text(problem, "name"),

@@ -26,7 +26,10 @@ enum merge_result decide_merge(const char *directory, const char *base, const ch
 	return agree(directory, base) ? MERGE_TAKE : MERGE_CONFLICT;
 }
 
-/* If all other hosts have left a value behind, the successor of a lost host must not return to it. */
+/*
+ * Decides whether an edit on another host also applies to an absent one. If no present host still has the directory's
+ * value, the successor of a lost host must not get that value.
+ */
 enum merge_result decide_merge_for_absent(const char *directory, const char *base, const char *edited,
 					  const char *const *present, int present_n)
 {

@@ -96,7 +96,10 @@ static bool is_named_by(const struct directory *d, const char *flag, const char 
 static bool is_shadowed_on_purpose(const struct directory *d, const struct effect *effect,
 				   const struct hosts_names *asked)
 {
-	/* An earlier edit on the host counts as asked too, but must not defeat an option in silence. */
+	/*
+	 * A value of --set may be shadowed only by another --set. `asked` also has earlier edits on the host, which
+	 * must not silently defeat the option.
+	 */
 	if (is_named_by(d, "set", effect->name))
 		return is_named_by(d, "set", effect->instead->name);
 	return !hosts_names_have(asked, effect->name) || hosts_names_have(asked, effect->instead->name);

@@ -111,7 +111,7 @@ static bool may_be_horizon(const struct round *r, struct tier_name oldest)
 	/* A put that has failed may still bring an earlier point, which is needed until this one has expired. */
 	if (!backup_has_expired(r->job.t, backup_name_time_ms(oldest)))
 		return false;
-	/* After a failed put or a change of manager, a point may be on its way that has entries from before this one. */
+	/* After a failed put or a change of manager, a point with entries from before this one may still arrive. */
 	if (r->makes_point && round_manager(r)->next_listing_us == 0)
 		return false;
 	return horizon_at(oldest) > r->node.horizon;

@@ -34,7 +34,10 @@ void tier_local_warm(struct tier_local_read *r, uint64_t position, uint64_t byte
 	r->job->next = next;
 	r->warm = (struct disk_op){ .what = DISK_WARM, .file = r->range.file, .off = position, .len = (uint32_t)bytes,
 				    .lane = DISK_LANE_BUDGETED, .done = on_warm };
-	/* If tiering fell behind, the volume would fill. At that rate, a first backup would stall the producers. */
+	/*
+	 * Reads for tiering may keep pace with the producers, or the volume would fill. Reads for a backup may not,
+	 * because a first backup at that rate would stall the producers.
+	 */
 	r->warm.keeps_up = !r->job->in_backup;
 	disk->calls->submit(disk, &r->warm);
 }

@@ -340,7 +340,10 @@ static bool must_put_off_download(const struct fetch *f, const struct fetch_want
 
 static bool may_warm_header(const struct fetch *f)
 {
-	/* Each look would bring further partitions at the budget's pace, while the records that were found wait. */
+	/*
+	 * Once a repeated attempt has found records, no further header is read from disk. Each attempt would otherwise
+	 * add partitions at the budget's pace, and delay the records that are ready.
+	 */
 	if (f->tries > 0 && f->bytes > 0 && f->cold_max < f->max_bytes)
 		return false;
 	/* WHY not all: of a thousand partitions it is a GB, and what others want from the disk waits for it. */

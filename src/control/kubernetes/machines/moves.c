@@ -57,7 +57,7 @@ void kubernetes_adopt_move(struct launcher *l, struct node *node)
 	undo_move_without_place(l, node);
 }
 
-/* A claim that is not reserved follows a faulty one, to which the node must not return. */
+/* A claim that was not reserved for a move has replaced a faulty volume, to which the node must not return. */
 static bool is_reserved(struct launcher *l, const struct node *node, int64_t volume)
 {
 	return manifest_is_reserved_claim(kubernetes_find_claim(l, node, volume));

@@ -102,7 +102,7 @@ bool kubernetes_is_place_unusable(uint64_t *since_ms, const json_t *claim)
 	return control_now_ms() - *since_ms > UNUSABLE_PLACE_MS;
 }
 
-/* Until then, Kubernetes may yet start the node on its next claim. */
+/* Until the StatefulSet names the current claim, Kubernetes may still start the node on its next one. */
 static bool is_planned_on_current_claim(struct launcher *l, const struct node *node)
 {
 	const json_t *set = find_object(l, node, KUBE_STATEFUL_SET, "");
@@ -172,7 +172,10 @@ static bool is_next_claim_unused(struct launcher *l, const struct node *node)
 		return false;
 	if (manifest_is_reserved_claim(claim))
 		return !mutant(KEEPS_UNUSED_CLAIM);
-	/* Any other that has a volume may have data, and healing may be about to use it while the node is down. */
+	/*
+	 * A claim that is not reserved may have data once it is bound. While the node is down, healing may also be
+	 * about to use it.
+	 */
 	return node->serving && !record_get(claim, "spec.volumeName");
 }
 

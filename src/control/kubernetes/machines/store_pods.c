@@ -298,7 +298,7 @@ enum budget_plan kubernetes_plan_budget_for_store(struct launcher *l, const stru
 
 	if (!k->options.has_chart_store)
 		return BUDGET_OPEN;
-	/* A control plane that has just started must not open what its predecessor has closed. */
+	/* Until the caches are filled, a new control plane must not open a budget that its predecessor closed. */
 	if (!k->store || !k->store->objects.caches[KUBE_POD].objects || !k->store->objects.caches[KUBE_CLAIM].objects)
 		return BUDGET_KEEP;
 	if (json_object_size(k->store->objects.caches[KUBE_POD].objects) == 0)

@@ -61,13 +61,16 @@ static bool is_needed(const struct node *node)
 		return false;
 	struct replica_summary replicas = plan_summarize_replicas(meta, node->id);
 
-	/* It has nothing to copy, so a move would only take it away from its data. */
+	/* A cluster's only broker has no peer to copy from, so a move would only take it away from its data. */
 	if (cluster_count_brokers(node->cluster) == 1 || mutant(WAITS_FOR_SINGLE_REPLICA))
 		return replicas.needed > 0;
 	/* Two brokers whose machines are deleted would wait for each other until the last replica is deleted too. */
 	if (node->process.is_machine_deleted)
 		return replicas.not_elsewhere > replicas.offline_single;
-	/* If it waited for a single replica, the cloud would go on and delete the other replicas of all topics. */
+	/*
+	 * Partitions with a single replica do not hold the move up. While the broker waited for them, the cloud would
+	 * go on replacing machines, and delete the other replicas of all topics.
+	 */
 	return replicas.needed > replicas.offline_single;
 }
 

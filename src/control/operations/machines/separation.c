@@ -45,7 +45,7 @@ static void forget_old_restarts(struct node *node, const struct meta *meta)
 
 static bool is_candidate(const struct node *node, const struct meta *meta)
 {
-	/* The one cannot follow its node, and the other would end with its pod. */
+	/* A local volume cannot follow its node, and a deleted claim would be removed when its pod ends. */
 	if (node->process.has_local_volume || node->volume_terminating)
 		return false;
 	if (is_pausing(node) || !shares_machine(node, meta))
