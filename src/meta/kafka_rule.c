@@ -3,7 +3,10 @@
 
 #include <string.h>
 
+#include "base/minmax.h"
 #include "wire/kafka_release.h"
+
+#define RETENTION_SHARES 7		/* so the default retention of a week allows the whole day */
 
 const struct kafka_rule kafka_rules[KAFKA_RULES_N] = {
 	/*
@@ -71,4 +74,12 @@ bool kafka_rule_once_allowed(struct str name, struct str value)
 		return conf_check_value(&adapted, value, why) == OK;
 	}
 	return false;
+}
+
+/* Retention stops at a record from the future. With a day of that, a topic that keeps an hour would fill the disk. */
+int64_t kafka_rule_limit_future_ms(int64_t presented_ms, int64_t newest_ms, int64_t retention_ms)
+{
+	if (retention_ms < 0)
+		return presented_ms;
+	return clamp(retention_ms / RETENTION_SHARES, newest_ms, presented_ms);
 }

@@ -32,5 +32,7 @@ bool kafka_rule_holds(enum kafka_rule_id id, int release);
 struct conf_def kafka_rule_adapt_setting(const struct conf *conf, const struct conf_def *setting);
 /* Whether one of the rules allows this value of a topic's setting, whatever release is presented now. */
 bool kafka_rule_once_allowed(struct str name, struct str value);
+/* The default limit on future timestamps of a topic, given those of the release that is presented and of Kafka 4. */
+int64_t kafka_rule_limit_future_ms(int64_t presented_ms, int64_t newest_ms, int64_t retention_ms);
 
 #endif

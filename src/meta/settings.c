@@ -115,8 +115,8 @@ static struct longer_retention find_longer_retention(const struct meta *m, const
 	return (struct longer_retention){ .exists = false };
 }
 
-bool meta_topic_value(const struct meta *m, const struct conf *c, int32_t node, struct str topic, int32_t rf,
-		      const struct conf_def *d, char *ret, enum meta_source *ret_source)
+static bool resolve_value(const struct meta *m, const struct conf *c, int32_t node, struct str topic, int32_t rf,
+			  const struct conf_def *d, char *ret, enum meta_source *ret_source)
 {
 	struct meta_value v[META_CHAIN_MAX];
 	int n = meta_topic_chain(m, c, node, topic, d, v);
@@ -141,5 +141,36 @@ bool meta_topic_value(const struct meta *m, const struct conf *c, int32_t node, 
 		return true;
 	}
 	text_add(&t, value);
+	return true;
+}
+
+/* value has the default of the release that the broker presents, and gets that of the topic. */
+static void limit_future_default(const struct meta *m, const struct conf *c, int32_t node, struct str topic,
+				 const struct conf_def *d, char *value)
+{
+	int64_t presented_ms, newest_ms, retention_ms;
+	char retention[META_VALUE_MAX];
+	enum meta_source source;
+
+	if (strcmp(value, d->def) == 0)
+		return;
+	if (!conf_parse_int(str_of(value), &presented_ms) || !conf_parse_int(str_of(d->def), &newest_ms))
+		return;
+	if (!resolve_value(m, c, node, topic, 1, conf_topic_def(STR("retention.ms")), retention, &source))
+		return;
+	if (!conf_parse_int(str_of(retention), &retention_ms))
+		return;
+	struct text t = text_open(value, META_VALUE_MAX);
+
+	text_i64(&t, kafka_rule_limit_future_ms(presented_ms, newest_ms, retention_ms));
+}
+
+bool meta_topic_value(const struct meta *m, const struct conf *c, int32_t node, struct str topic, int32_t rf,
+		      const struct conf_def *d, char *ret, enum meta_source *ret_source)
+{
+	if (!resolve_value(m, c, node, topic, rf, d, ret, ret_source))
+		return false;
+	if (*ret_source == META_DEFAULT && strcmp(d->name, "message.timestamp.after.max.ms") == 0)
+		limit_future_default(m, c, node, topic, d, ret);
 	return true;
 }

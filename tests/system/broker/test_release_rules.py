@@ -53,8 +53,18 @@ def test_the_rules_follow_the_release(replicated, release, timestamp_error, segm
 def test_a_wrong_clock_does_not_stop_the_retention_of_small_segments(replicated):
     cluster = replicated(brokers=1, settings={"kafka.version": "3.9", "log.retention.check.interval.ms": 100})
     cluster.create_topic("t", configs={"segment.bytes": 100, "retention.ms": 1000})
-    assert [produce_ahead(cluster, "t", hours) for hours in (100000, 0, 0)] == [INVALID_TIMESTAMP, 0, 0]
+    assert [produce_ahead(cluster, "t", hours) for hours in (2, 0, 0)] == [INVALID_TIMESTAMP, 0, 0]
     wait_for("all have expired", lambda: cluster.moldau("consume", "t", "--from-beginning", "-e").stdout == "")
+
+
+def test_the_default_limit_follows_the_retention(replicated):
+    cluster = replicated(brokers=1, settings={"kafka.version": "3.9"})
+    for retention_hours, limit_hours in (1, 1), (28, 4), (168, 24), (1000, 24), (-1, 24):
+        topic = f"keeps{retention_hours}"
+        cluster.create_topic(topic, configs={"retention.ms": max(retention_hours * 3_600_000, -1)})
+        assert [produce_ahead(cluster, topic, limit_hours + more) for more in (-0.5, 0.5)] == [0, INVALID_TIMESTAMP]
+    cluster.create_topic("chosen", configs={"retention.ms": 1000, "message.timestamp.after.max.ms": 86_400_000})
+    assert produce_ahead(cluster, "chosen", 23) == 0
 
 
 def test_small_segments_are_restored_into_kafka_4(tiered):  # noqa: F811
