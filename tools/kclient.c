@@ -460,6 +460,8 @@ static const char *next_step(int16_t code)
 		return "\"man moldau-broker.conf\" lists the settings under TOPIC SETTINGS.";
 	case KAFKA_MESSAGE_TOO_LARGE:
 		return "Send fewer records a batch (--batch), or raise the topic's max.message.bytes.";
+	case KAFKA_RECORD_LIST_TOO_LARGE:
+		return "Send fewer records a batch (--batch), or raise the topic's segment.bytes.";
 	case KAFKA_NOT_LEADER_OR_FOLLOWER:
 		return "Try again; if it stays, look at the broker's log.";
 	case KAFKA_GROUP_ID_NOT_FOUND:

@@ -519,8 +519,10 @@ static int append_all(struct turn *u, int n)
 			continue;
 		}
 		uint64_t bytes = LOG_HEAD_BYTES + (uint64_t)b->rest_len;
+		/* A refused marker would leave its transaction committed in some partitions only. */
+		bool must_fit = !is_copy(u) && !b->control;
 
-		if ((bytes > u->conf->segment_bytes && !is_copy(u)) || bytes > LOG_BATCH_MAX) {	/* unreadable */
+		if ((bytes > u->conf->segment_bytes && must_fit) || bytes > LOG_BATCH_MAX) {	/* unreadable */
 			refuse(b, E_LIMIT);
 			b->kafka_error = 18;	/* RECORD_LIST_TOO_LARGE */
 			continue;

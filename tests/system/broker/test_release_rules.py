@@ -4,16 +4,19 @@ import base64
 import time
 
 import pytest
+from confluent_kafka import Producer
 from kafka.record.default_records import DefaultRecordBatchBuilder
 
 from harness.cluster import wait_for
 from harness.control_plane import ControlPlane
 from harness.isolated import isolated
 from harness.kafka_schema import Connection
+from harness.logins import librdkafka
 from harness.tiered.backups import FAST, beside, destroy, produce, read, store_of, wait_backed_up
 from harness.tiered.fixtures import tiered  # noqa: F401
+from harness.timing import scaled
 
-UNKNOWN_TOPIC, LEADER_NOT_AVAILABLE, NOT_LEADER, INVALID_TIMESTAMP = 3, 5, 6, 32
+UNKNOWN_TOPIC, LEADER_NOT_AVAILABLE, NOT_LEADER, LARGER_THAN_SEGMENT, INVALID_TIMESTAMP = 3, 5, 6, 18, 32
 
 
 def produce_ahead(cluster, topic, hours):
@@ -65,6 +68,21 @@ def test_the_default_limit_follows_the_retention(replicated):
         assert [produce_ahead(cluster, topic, limit_hours + more) for more in (-0.5, 0.5)] == [0, INVALID_TIMESTAMP]
     cluster.create_topic("chosen", configs={"retention.ms": 1000, "message.timestamp.after.max.ms": 86_400_000})
     assert produce_ahead(cluster, "chosen", 23) == 0
+
+
+def test_a_transaction_ends_although_its_marker_is_larger_than_a_segment(replicated):
+    cluster = replicated(brokers=1, settings={"kafka.version": "3.9"})
+    cluster.create_topic("t")
+    producer = Producer({**librdkafka(cluster.bootstrap), "transactional.id": "a", "transaction.timeout.ms": 900_000})
+    producer.init_transactions(scaled(60))
+    producer.begin_transaction()
+    producer.produce("t", b"committed")
+    assert producer.flush(scaled(60)) == 0
+    cluster.moldau("topics", "alter", "t", "--config", "segment.bytes=50")
+    wait_for("the setting holds", lambda: produce_ahead(cluster, "t", 0) == LARGER_THAN_SEGMENT)
+    assert "--batch" in cluster.moldau("produce", "t", stdin="x\n", check=False).stderr
+    producer.commit_transaction(scaled(60))
+    wait_for("the record is visible", lambda: (0, b"committed") in read(cluster, "t"))
 
 
 def test_small_segments_are_restored_into_kafka_4(tiered):  # noqa: F811
