@@ -2,6 +2,7 @@
  * ConfigurationControlManager). */
 #include "base/text.h"
 #include "meta/admin/admin.h"
+#include "meta/kafka_rule.h"
 #include "meta/subscription.h"
 #include "wire/kafka_error.h"
 
@@ -475,6 +476,25 @@ static int16_t check_group_change(struct control *x, struct group_change *change
 	return rc != KAFKA_NONE ? rc : control_authorize_dead_letters(x, change, msg);
 }
 
+/* Tools send all settings of a topic again. A value that only Kafka 3 allows would then block every other change. */
+static bool repeats_earlier_value(const struct control *x, struct str topic, struct change c)
+{
+	if (c.op != OP_SET || !kafka_rule_once_allowed(c.name, c.value))
+		return false;
+	const char *stored = meta_conf_get(x->m, "topics", topic, conf_topic_def(c.name)->name);
+
+	return stored && str_is(c.value, stored);
+}
+
+static int16_t apply_change(struct control *x, int8_t type, struct str resource, struct change c, struct str *value,
+			    struct str *msg)
+{
+	if (type != RESOURCE_TOPIC || !repeats_earlier_value(x, resource, c))
+		return change_one(x, type, c, value, msg);
+	*value = c.value;
+	return KAFKA_NONE;
+}
+
 /* All changes of one resource, or none. */
 static int16_t alter(struct control *x, int8_t type, struct str name, const struct change *v, int32_t n,
 		     bool replace, bool validate_only, struct str *msg)
@@ -510,7 +530,7 @@ static int16_t alter(struct control *x, int8_t type, struct str name, const stru
 		named[first[i]] = true;
 	}
 	for (int32_t i = had; rc == KAFKA_NONE && i < all; i++)
-		rc = change_one(x, type, v[i - had], &kv[first[i] * 2 + 1], msg);
+		rc = apply_change(x, type, name, v[i - had], &kv[first[i] * 2 + 1], msg);
 	for (int32_t i = 0; i < all; i++)
 		if (kv[i * 2 + 1].len >= 0) {
 			kv[pairs * 2] = key[i];

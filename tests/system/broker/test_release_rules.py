@@ -109,6 +109,6 @@ def test_a_change_of_version_lists_the_rules_and_small_segments_stay():
         cluster.moldau("produce", "small", stdin="one\n")
         changed = plane.clusters("set-version", "demo", "4.1.x.kraft")
         assert changed.returncode == 0 and "an hour ahead" in changed.stderr and "1 MiB" in changed.stderr, changed
-        cluster.moldau("topics", "alter", "small", "--config", "retention.ms=-1")
+        cluster.moldau("topics", "alter", "small", "--config", "retention.ms=-1", "--config", "segment.bytes=100")
         cluster.moldau("produce", "small", stdin="two\n")
         assert cluster.moldau("consume", "small", "--from-beginning", "--count", "2") == "one\ntwo\n"
