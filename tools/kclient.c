@@ -204,6 +204,15 @@ int kc_query(struct kc *k, int16_t key, int version_max, const void *request, vo
 	return err;
 }
 
+int kc_query_broker(struct kc *k, int32_t node, int16_t key, int version_max, const void *request, void *response)
+{
+	if (node == KC_ANY)
+		return kc_query(k, key, version_max, request, response);
+	int err = kc_call(k, node, key, version_max, request, response);
+
+	return err == E_CLOSED ? kc_call(k, node, key, version_max, request, response) : err;
+}
+
 bool kc_again(struct kc *k, int err, int16_t code)
 {
 	struct timespec pause = { 0, AGAIN_MS * 1000000 };

@@ -56,6 +56,9 @@ int kc_route(struct kc *k, struct kafka_route *route, enum kc_retry retry, int16
 int kc_call(struct kc *k, int32_t node, int16_t key, int version_max, const void *request, void *response) MUST_CHECK;
 /* The same to any broker, for a request that changes nothing: a closed connection is retried until --timeout. */
 int kc_query(struct kc *k, int16_t key, int version_max, const void *request, void *response) MUST_CHECK;
+/* The same to a broker or to KC_ANY. A named one gets one retry, so that a broken one does not hold up a report. */
+int kc_query_broker(struct kc *k, int32_t node, int16_t key, int version_max, const void *request,
+		    void *response) MUST_CHECK;
 
 /*
  * After a call that may be made twice, with its result and Kafka's code: whether to make it again, since the broker may

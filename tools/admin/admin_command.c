@@ -42,8 +42,8 @@ int admin_command_call(struct kc *k, int32_t node, int16_t key, const void *requ
 		cli_error(what, "the broker does not serve this request", NULL);
 		return CLI_FAILED;
 	}
-	bool is_query = node == KC_ANY && strncmp(api->name, "Describe", strlen("Describe")) == 0;
-	int err = is_query ? kc_query(k, key, version, request, response) :
+	bool is_query = strncmp(api->name, "Describe", strlen("Describe")) == 0;
+	int err = is_query ? kc_query_broker(k, node, key, version, request, response) :
 			     kc_call(k, node, key, version, request, response);
 
 	return err == OK ? CLI_OK : kc_fail(k, what, err);

@@ -150,7 +150,7 @@ static void ask_broker(struct kc *k, int32_t broker, struct report *r)
 {
 	struct describe_problems_request q = { .with_cluster = !r->has_quorum_verdict };
 	struct describe_problems_response m;
-	int err = kc_call(k, broker, KAFKA_DESCRIBE_PROBLEMS, 0, &q, &m);
+	int err = kc_query_broker(k, broker, KAFKA_DESCRIBE_PROBLEMS, 0, &q, &m);
 
 	if (err == E_VERSION) {
 		check_log_directory(k, broker, r);
