@@ -38,7 +38,6 @@ MOLDAU_REQUIRE([JANSSON], [jansson >= 2.13])
 PKG_CHECK_EXISTS([jansson < 2.14], [JANSSON_ADDITIONS='-I$(top_srcdir)/tools/build/jansson-2.13'])
 AC_SUBST([JANSSON_ADDITIONS])
 MOLDAU_REQUIRE([CURL], [libcurl >= 7.74])
-PKG_CHECK_MODULES([MSGPACK], [msgpack >= 3.1], [], [MOLDAU_REQUIRE([MSGPACK], [msgpack-c >= 3.1])])
 AC_CHECK_HEADER([snappy-c.h], [], [missing="$missing${missing:+, }snappy"])
 AS_IF([test -n "$missing"], [AC_MSG_ERROR([these libraries, or their headers, are missing or too old: $missing.
 "sh $srcdir/tools/build/install-packages.sh build" installs them, or names their packages.])])
@@ -57,6 +56,12 @@ AC_DEFUN([MOLDAU_OPTIONAL], [
 	AM_CONDITIONAL([HAVE_$2], [test $have_$1 = yes])])
 MOLDAU_OPTIONAL([yaml], [YAML], [PKG_CHECK_MODULES([YAML], [yaml-0.1 >= 0.2.2], [have_yaml=yes], [:])],
 	[kubeconfig files], [libyaml (libyaml-dev)])
+# Amazon Linux 2023 has no package of it. Its module was renamed in version 6.
+MOLDAU_OPTIONAL([msgpack], [MSGPACK], [
+	PKG_CHECK_MODULES([MSGPACK], [msgpack >= 3.1], [have_msgpack=yes],
+		[PKG_CHECK_MODULES([MSGPACK], [msgpack-c >= 3.1], [have_msgpack=yes], [:])])],
+	[decoded values in moldau quorum get], [msgpack-c 3.1 or later (libmsgpack-dev)])
+test $have_msgpack = yes || MSGPACK_CFLAGS=-DWITHOUT_MSGPACK MSGPACK_LIBS=
 # The parser of .proto files is in libprotobuf, but Debian has its header in another package.
 MOLDAU_OPTIONAL([protobuf], [PROTOBUF], [
 	PKG_CHECK_MODULES([PROTOBUF], [protobuf >= 3.12], [

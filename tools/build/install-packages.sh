@@ -39,7 +39,7 @@ report_without_apt() {
 		else
 			required="$required ${probe#*:}"
 		fi
-		[ "$dnf" = - ] || for_dnf="$for_dnf $dnf"
+		case " -$for_dnf " in *" $dnf "*) ;; *) for_dnf="$for_dnf $dnf" ;; esac
 	done
 	[ -z "$optional" ] || echo "These are missing, and Moldau is built without them:$optional"
 	[ -z "$required" ] || echo "These programs, libraries or Python modules are missing:$required"

@@ -8,7 +8,9 @@
 #include "tools/profile/profile_file.h"
 
 #include <jansson.h>
+#ifndef WITHOUT_MSGPACK
 #include <msgpack.h>
+#endif
 #include <stdlib.h>
 #include <string.h>
 
@@ -104,13 +106,30 @@ static bool is_utf8(const char *s, size_t n)
 	return ok;
 }
 
+#ifdef WITHOUT_MSGPACK
+#define print_msgpack(value, n, ret, cap) false
+#else
+static bool print_msgpack(const uint8_t *value, size_t n, char *ret, size_t cap)
+{
+	msgpack_unpacked u;
+	size_t used = 0;
+
+	msgpack_unpacked_init(&u);
+	bool is_whole = msgpack_unpack_next(&u, (const char *)value, n, &used) == MSGPACK_UNPACK_SUCCESS && used == n;
+
+	if (is_whole)
+		msgpack_object_print_buffer(ret, cap, u.data);
+	msgpack_unpacked_destroy(&u);
+	return is_whole && is_utf8(ret, strlen(ret));
+}
+#endif
+
 /* As text, else as one msgpack value, else in hexadecimal; ret_form says which. Freed by the caller. */
 static char *show_value(struct bytes v, const char **ret_form)
 {
 	static const char digits[] = "0123456789abcdef";
-	size_t n = v.len > 0 ? (size_t)v.len : 0, cap = 16 * n + 4096, used = 0;
+	size_t n = v.len > 0 ? (size_t)v.len : 0, cap = 16 * n + 4096;
 	char *s = mem_alloc(cap);
-	msgpack_unpacked u;
 
 	*ret_form = "text";
 	if (is_text(v)) {
@@ -119,14 +138,7 @@ static char *show_value(struct bytes v, const char **ret_form)
 		if (is_utf8(s, n))
 			return s;
 	}
-	msgpack_unpacked_init(&u);
-	*ret_form = "hex";
-	if (msgpack_unpack_next(&u, (const char *)v.p, n, &used) == MSGPACK_UNPACK_SUCCESS && used == n) {
-		msgpack_object_print_buffer(s, cap, u.data);
-		if (is_utf8(s, strlen(s)))
-			*ret_form = "msgpack";
-	}
-	msgpack_unpacked_destroy(&u);
+	*ret_form = print_msgpack(v.p, n, s, cap) ? "msgpack" : "hex";
 	for (size_t i = 0; **ret_form == 'h' && i < n; i++) {
 		s[2 * i] = digits[v.p[i] >> 4];
 		s[2 * i + 1] = digits[v.p[i] & 15];
