@@ -8,10 +8,10 @@ import threading
 
 import pytest
 
-from harness.cluster import BUILD, Cluster
+from harness.cluster import BUILD, Cluster, wait_for
 from harness.old_kafka import API_VERSIONS, read_frame
 
-CREATE_TOPICS, DESCRIBE_LOG_DIRS = 19, 35
+CREATE_TOPICS, DESCRIBE_CONFIGS, DESCRIBE_LOG_DIRS, DESCRIBE_PROBLEMS = 19, 32, 35, 30007
 
 
 @pytest.fixture(scope="module")
@@ -75,3 +75,19 @@ def test_a_port_that_wants_a_login_is_not_waited_for(cluster):
     with closing_relay(cluster, served=[API_VERSIONS]) as (address, _):
         result = moldau(address, "topics list --timeout 3600")
     assert result.returncode == 3 and "A port with SASL needs --command-config" in result.stderr
+
+
+@pytest.mark.parametrize(("line", "key"),
+                         [("health", DESCRIBE_PROBLEMS), ("configs describe --broker 1", DESCRIBE_CONFIGS)])
+def test_a_query_to_a_named_broker_is_repeated(replicated, line, key):
+    relayed = replicated(brokers=1, plaintext=True)
+    broker, served = relayed.brokers[1], set(range(1 << 15))
+    broker.stop()
+    with closing_relay(broker, times=1, served=served) as (address, closed):
+        broker.settings["advertised.listeners"] = f"PLAINTEXT://{address}"
+        broker.start()
+        wait_for("the command works", lambda: moldau(address, line).returncode == 0)
+        served.remove(key)
+        result = moldau(address, line)
+        broker.stop()
+    assert (result.returncode, closed) == (0, [key]), result
