@@ -227,6 +227,18 @@ static int read_response(struct channel *ch, const struct fetched *fetched)
 
 /* ---- offsets outside the log ---- */
 
+/* The gap of a restore has had no records, so reporting it would be a false alarm. */
+static int report_missed(struct channel *ch, const struct offset_query *start, int64_t next)
+{
+	const struct offset_gap gap = start->gap;
+	int64_t first = next >= gap.start ? max(next, gap.end) : next;
+	int64_t end = start->offset <= gap.end ? min(start->offset, gap.start) : start->offset;
+
+	if (first >= end || mutant(HIDES_GAP))
+		return OK;
+	return letters_add_gap(ch, start->partition, first, end, "were deleted before the channel had read them");
+}
+
 static int move_into_range(struct channel *ch, const struct offset_query *start)
 {
 	size_t index = (size_t)start->partition;
@@ -235,7 +247,6 @@ static int move_into_range(struct channel *ch, const struct offset_query *start)
 	struct position *position = &ch->next.positions[index];
 	bool is_beyond_end = find_fetch_offset(ch, index) >= log_start;
 	bool was_verified = p->is_verified;
-	int err = OK;
 
 	p->is_verified = false;
 	if (is_beyond_end) {
@@ -247,9 +258,8 @@ static int move_into_range(struct channel *ch, const struct offset_query *start)
 	note_evidence(ch, index, EVIDENCE_NONE);
 	if (ch->reading.only_checks)
 		return OK;
-	if (log_start > position->next && !mutant(HIDES_GAP))
-		err = letters_add_gap(ch, (int32_t)index, position->next, log_start,
-				      "were deleted before the channel had read them");
+	int err = report_missed(ch, start, position->next);
+
 	*position = (struct position){ max(position->next, log_start), log_start - 1, NO_CHECKSUM,
 				       start->leader_epoch };
 	return err;

@@ -106,3 +106,18 @@ void floor_try(struct worker *w, const struct image_topic *topic, const struct i
 	if (wake_mask != 0)
 		bell_mark_mask(w->env->bells, wake_mask, part->slot);
 }
+
+bool floor_has_expired_gap(const struct image_topic *topic, const struct image_part *part, int64_t position,
+			   int64_t log_start)
+{
+	if (position < 0 || position >= log_start || log_start > part->offset_floor)
+		return false;
+	if (part->index < topic->origin_ends.len / ORIGIN_END_BYTES) {
+		const struct origin_end end = origin_end_at(topic->origin_ends, part->index);
+
+		if (log_start <= end.gap)
+			return position >= end.restored;
+	}
+	/* The gap of an accepted loss has no recorded start. Its marker may be left, in a segment of its own. */
+	return log_start >= part->offset_floor - 1;
+}

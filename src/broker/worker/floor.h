@@ -9,5 +9,8 @@
 int floor_reach(struct worker *w, const struct append *a, uint64_t *ret_wake_mask);
 /* The same for any other request, so that an idle partition gets its gap too. After a failure the next one tries. */
 void floor_try(struct worker *w, const struct image_topic *topic, const struct image_part *part);
+/* FLOOR-3: whether retention has removed only offsets of the gap between this position and the log's start. */
+bool floor_has_expired_gap(const struct image_topic *topic, const struct image_part *part, int64_t position,
+			   int64_t log_start);
 
 #endif

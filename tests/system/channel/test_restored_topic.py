@@ -10,7 +10,7 @@ from harness.channel.topic_traffic import numbered, produce, read_lines
 from harness.cluster import wait_for
 from harness.tiered.backups import FAST, wait_backed_up
 from harness.tiered.fixtures import tiered  # noqa: F401
-from harness.tiered.restores import now
+from harness.tiered.restores import delete_records_below, now
 
 # ruff: noqa: F811
 
@@ -95,6 +95,23 @@ def test_the_points_ends_decide_whatever_the_answer_and_the_timestamps_are(tiere
         lake.commit("db.t", {"action": "add-schema", "schema": schema},
                     {"action": "set-current-schema", "schema-id": -1})
         assert "undone_rows" not in channel.restart({}).wait_state("ACTIVE")
+
+
+def test_an_expired_gap_is_not_reported_as_missed(tiered, channels):
+    cluster = tiered(settings=FAST)
+    cluster.create_topic("orders", partitions=1)
+    with LakeMock() as lake:
+        produce(cluster.bootstrap, "orders", numbered(0, 10))
+        channel = start_table(cluster, lake, channels)
+        channel.wait_rows(10)
+        point = make_point(cluster)
+        produce(cluster.bootstrap, "orders", numbered(10, 15))
+        channel.wait_rows(15)
+        cluster.moldau("topics", "restore", "orders", "--at", point, "--yes")
+        produce(cluster.bootstrap, "orders", numbered(15, 18))
+        delete_records_below(cluster, "orders", 15)
+        channel.restart({}).wait_plan()
+        assert "offsets_missed" not in str(channel.resume(None).wait_rows(18)["problems"])
 
 
 @pytest.mark.parametrize("has_offsets", [True, False])

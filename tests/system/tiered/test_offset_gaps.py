@@ -15,8 +15,16 @@ from harness.logins import librdkafka
 from harness.mirror.mirrors import Mirror
 from harness.sharewire import Member as ShareMember
 from harness.tiered.backups import FAST, as_json, beside, committed, destroy, produce, read, store_of, wait_backed_up
-from harness.tiered.restores import BACK, GOOD, differences, now, set_share_start, with_bad_record
+from harness.tiered.restores import BACK, GOOD, delete_records_below, differences, now, set_share_start, with_bad_record
 from harness.timing import scaled
+
+OUT_OF_RANGE = 1
+
+
+def fetch_at(cluster, offset):
+    topics = [{"topic": "orders", "partitions": [{"fetch_offset": offset, "partition_max_bytes": 1000}]}]
+    with Connection(cluster.bootstrap) as connection:
+        return connection.call("Fetch", 11, max_wait_ms=0, min_bytes=1, topics=topics)["responses"][0]["partitions"][0]
 
 
 def first_from(cluster, offset):
@@ -52,6 +60,17 @@ def test_new_records_begin_after_the_former_end(tiered, way):
         cluster.moldau("topics", "restore", "orders", "--at", at, "--as", name)
         produce(cluster, name, [b"more"])
         assert read(cluster, name) == GOOD + records
+
+
+def test_a_position_in_the_gap_outlasts_the_gap(tiered):
+    cluster, right, _ = with_bad_record(tiered)
+    produce(cluster, "orders", [b"bad payload"] * 47)
+    cluster.moldau(*BACK, "--at", right)
+    produce(cluster, "orders", [b"new"] * 2)
+    for log_start, errors in (50, [OUT_OF_RANGE, 0, 0]), (51, [OUT_OF_RANGE] * 3):
+        delete_records_below(cluster, "orders", log_start)
+        assert [fetch_at(cluster, offset)["error_code"] for offset in (1, 2, 49)] == errors
+        assert log_start > 50 or first_from(cluster, 2) == (50, b"new")
 
 
 def test_a_gap_is_replicated_and_tiered_and_a_share_group_passes_it(tiered):
@@ -130,6 +149,8 @@ def test_a_lost_partition_goes_on_after_what_the_groups_and_the_backup_know(tier
         wait_backed_up(cluster)
         assert "earlier_loss" in differences(as_json(cluster, "topics", "restore", "orders", "--as", "copy"))
         assert read(cluster, "copy") == [(expected, b"new")]
+    delete_records_below(cluster, "orders", expected)
+    assert first_from(cluster, 60) == (expected, b"new")
 
 
 def test_groups_count_that_went_offline_with_the_lost_broker(tiered):

@@ -8,6 +8,7 @@
 #include "broker/worker/api/fetch_fillers.h"
 #include "broker/worker/api/guard.h"
 #include "broker/worker/api/replication.h"
+#include "broker/worker/floor.h"
 #include "broker/worker/traffic/warnings.h"
 #include "broker/worker/worker.h"
 #include "ipc/fetchers.h"
@@ -623,6 +624,9 @@ static void read_partition(struct fetch *f, uint32_t i, struct api_place *place)
 	g->last_stable = v.last_stable;
 	g->log_start = v.log_start;
 	want->limit = limit_of(f, &v);
+	/* FLOOR-3: after OFFSET_OUT_OF_RANGE, a consumer would by default go on at the end, and skip new records. */
+	if (f->replica_id < 0 && floor_has_expired_gap(&place->topic, &place->part, want->offset, v.log_start))
+		want->offset = v.log_start;
 	if (!v.leads && place->part.leader == w->env->node_id)
 		set_error(f, g, KAFKA_NOT_LEADER_OR_FOLLOWER);
 	else if (v.leads && diverges(f, want, g, &v))

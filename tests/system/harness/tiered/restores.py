@@ -98,3 +98,12 @@ def wait_done(cluster):
 
 def values(cluster, topic):
     return [value for _, value in read(cluster, topic)]
+
+
+def delete_records_below(cluster, topic, offset):
+    """Moves the start of partition 0, as retention does."""
+    leader = cluster.leader(topic)
+    topics = [{"name": topic, "partitions": [{"partition_index": 0, "offset": offset}]}]
+    with Connection(f"{leader.host}:{leader.port}") as connection:
+        response = connection.call("DeleteRecords", 1, topics=topics, timeout_ms=60_000)
+    assert response["topics"][0]["partitions"][0]["low_watermark"] == offset, response
