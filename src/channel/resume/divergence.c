@@ -132,6 +132,14 @@ static int part_by_epochs(const struct facts *facts, size_t partition, struct pl
 	return OK;
 }
 
+/* A topic keeps its id when it loses records. So the restored ones may be from before that loss, although ids match. */
+static bool restores_lost_records(const struct facts *facts, size_t partition)
+{
+	int64_t shared = facts->group->offsets[partition].mark.shared;
+
+	return facts->earlier_ends && shared > get_end(facts->earlier_ends, partition, SHARED_END);
+}
+
 static int find_bounds(const struct facts *facts, size_t partition, struct plan *plan)
 {
 	struct position position = progress_get_position(&facts->ch->next, partition);
@@ -145,7 +153,7 @@ static int find_bounds(const struct facts *facts, size_t partition, struct plan 
 	range->restored_end = mark.end;
 	if (mark.end >= 0 && facts->has_current_note) {
 		part_at(facts, partition, range, mark.shared);
-	} else if (facts->recorded_ends) {
+	} else if (facts->recorded_ends && !restores_lost_records(facts, partition)) {
 		range->restored_end = facts->recorded_ends[partition];
 		part_at(facts, partition, range, range->restored_end);
 	} else if (mark.end >= 0 && facts->earlier_ends) {

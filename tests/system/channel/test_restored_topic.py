@@ -8,6 +8,7 @@ from harness.channel.channel_process import channels  # noqa: F401
 from harness.channel.lake_mock import LakeMock
 from harness.channel.topic_traffic import numbered, produce, read_lines
 from harness.cluster import wait_for
+from harness.health import wait_for_problem
 from harness.tiered.backups import FAST, wait_backed_up
 from harness.tiered.fixtures import tiered  # noqa: F401
 from harness.tiered.restores import delete_records_below, now
@@ -112,6 +113,32 @@ def test_an_expired_gap_is_not_reported_as_missed(tiered, channels):
         delete_records_below(cluster, "orders", 15)
         channel.restart({}).wait_plan()
         assert "offsets_missed" not in str(channel.resume(None).wait_rows(18)["problems"])
+
+
+def test_records_from_before_a_loss_do_not_count_as_delivered_once_their_rows_are_undone(tiered, channels):
+    cluster = tiered(brokers=3, settings=FAST | {"offsets.topic.replication.factor": 3})
+    cluster.create_topic("orders", replicas=1)
+    with LakeMock() as lake:
+        produce(cluster.bootstrap, "orders", numbered(0, 10))
+        channel = start_table(cluster, lake, channels)
+        channel.wait_rows(10)
+        wait_for("the channel's offset", lambda: "orders" in cluster.moldau(
+            "groups", "describe", f"moldau-channel-{channel.settings['name']}", check=False).stdout)
+        point = make_point(cluster)
+        channel.stop()
+        owner = cluster.leader("orders")
+        owner.kill()
+        owner.wipe()
+        owner.start()
+        wait_for_problem(cluster, "partition_copy_missing")
+        cluster.moldau("brokers", "accept-loss", str(owner.id))
+        produce(cluster.bootstrap, "orders", numbered(10, 25))
+        channel.settings["resume.allow.duplicates"] = "true"
+        channel.start().wait_plan()
+        channel.resume(None).wait_rows(25)
+        wait_backed_up(cluster)
+        cluster.moldau("topics", "restore", "orders", "--at", point, "--yes")
+        assert count_offsets(channel.wait_plan())[:2] == [0, 10]
 
 
 @pytest.mark.parametrize("has_offsets", [True, False])
