@@ -138,6 +138,9 @@ void restore_advise_copy(struct backup_restore *r, const struct present_topic *p
 
 	if (uuid_eq(&restored->id, &present->id))
 		return;
+	/* A copy would double the records of the earlier restore, and bring back those that this one undoes. */
+	if (present->is_restored)
+		return;
 	if (restored->deleted_ms > 0)
 		add_line(r, "# %s was created again after its deletion.", r->topic);
 	else

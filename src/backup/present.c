@@ -28,6 +28,7 @@ static void copy_replicas(struct backup_source *s, const struct metadata_respons
 	for (int32_t p = 0; p < topic->partitions_n; p++)
 		replicas += (size_t)max(topic->partitions[p].replica_nodes_n, 0);
 	present->id = topic->topic_id;
+	present->is_restored = !uuid_is_zero(&topic->restored_from);
 	present->partitions = topic->partitions_n;
 	present->leaders = allocate(s, (size_t)topic->partitions_n, sizeof *present->leaders);
 	for (int32_t p = 0; p < topic->partitions_n; p++)
@@ -46,7 +47,7 @@ bool restore_find_present(struct backup_restore *r, struct present_topic *ret)
 {
 	struct backup_source *s = &r->source;
 	struct metadata_request_metadata_request_topic asked = { .name = str_of(r->topic) };
-	const struct metadata_request request = { .topics = &asked, .topics_n = 1 };
+	const struct metadata_request request = { .topics = &asked, .topics_n = 1, .with_origins = true };
 	struct metadata_response response;
 	int err = s->port->call(s->port->ctx, NULL, KAFKA_METADATA, METADATA_VERSION, &request, &response);
 
@@ -188,6 +189,10 @@ bool restore_compare_present(struct backup_restore *r, const struct present_topi
 	if (partitions != present->partitions)
 		restore_add_difference(r, "partitions_change", "The number of partitions goes from %d back to %d.",
 				       (int)present->partitions, (int)partitions);
+	if (partitions < present->partitions)
+		restore_add_difference(r, "partitions_restart",
+				       "Partitions that you add again begin at offset 0. A job that keeps its own "
+				       "offsets would skip their first records, so reset it for those.");
 	if (!compare_settings(r))
 		return false;
 	restore_advise_copy(r, present);

@@ -83,6 +83,7 @@ struct present_topic {			/* in the source's arena */
 		int32_t partition, broker;
 	} * replicas;
 	int32_t replicas_n, partitions;
+	bool is_restored;		/* by its origin; false: it is not, or that is not known */
 	struct present_leader {
 		int32_t partition, broker, epoch;
 	} * leaders;			/* one for each partition; its broker may be -1, or down */

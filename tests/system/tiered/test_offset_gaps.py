@@ -73,6 +73,16 @@ def test_a_position_in_the_gap_outlasts_the_gap(tiered):
         assert log_start > 50 or first_from(cluster, 2) == (50, b"new")
 
 
+def test_a_restored_topic_is_not_to_be_copied_over_and_added_partitions_are_named(tiered):
+    cluster, right, _ = with_bad_record(tiered)
+    cluster.moldau("topics", "delete", "orders")
+    cluster.moldau("topics", "restore", "orders")
+    cluster.moldau("topics", "add-partitions", "orders", "--partitions", "2")
+    result = cluster.moldau(*BACK, "--at", right)
+    output = result.stdout + result.stderr
+    assert "moldau produce" not in output and "begin at offset 0" in output
+
+
 def test_a_gap_is_replicated_and_tiered_and_a_share_group_passes_it(tiered):
     cluster = tiered(brokers=3, settings=FAST | {"offsets.topic.replication.factor": 3})
     cluster.create_tiered_topic("orders", replicas=3)
