@@ -10,11 +10,13 @@
 #include "base/minmax.h"
 #include "base/mutant.h"
 #include "broker/part_conf.h"
+#include "broker/worker/api/api.h"
 #include "broker/worker/worker.h"
 #include "part/role.h"
 #include "wire/batch.h"
 
 #define BATCHES_MAX 16			/* of one attempt; each filler of a huge gap makes a segment */
+#define ROUND_TOPICS 256
 #define GAP_PRODUCER (INT64_C(3) << 61)	/* no producer has this id, and no retired one */
 
 struct gap {
@@ -105,6 +107,27 @@ void floor_try(struct worker *w, const struct image_topic *topic, const struct i
 	(void)floor_reach(w, &place, &wake_mask);
 	if (wake_mask != 0)
 		bell_mark_mask(w->env->bells, wake_mask, part->slot);
+}
+
+static void try_topic(struct worker *w, uint32_t index)
+{
+	struct api_place place = { 0 };
+
+	image_topic_at(w->im, index, &place.topic);
+	for (int32_t p = 0; p < place.topic.origin_ends.len / ORIGIN_END_BYTES; p++) {
+		const struct origin_end end = origin_end_at(place.topic.origin_ends, p);
+
+		if (end.gap > end.restored)
+			api_find_partition(w, p, -1, &place);	/* which calls floor_try() on the leader */
+	}
+}
+
+void floor_try_idle(struct worker *w, uint64_t round)
+{
+	uint32_t topics = w->im ? image_topics(w->im) : 0;
+
+	for (uint32_t i = 0; i < topics && i < ROUND_TOPICS; i++)
+		try_topic(w, (uint32_t)((round * ROUND_TOPICS + i) % topics));
 }
 
 bool floor_has_expired_gap(const struct image_topic *topic, const struct image_part *part, int64_t position,

@@ -7,8 +7,10 @@
 
 /* Appends the gap if the log needs one before `a`. The result, and *ret_wake_mask, are as from part_append(). */
 int floor_reach(struct worker *w, const struct append *a, uint64_t *ret_wake_mask);
-/* The same for any other request, so that an idle partition gets its gap too. After a failure the next one tries. */
+/* The same for any other request, so that consumers get past the gap too. After a failure the next one tries. */
 void floor_try(struct worker *w, const struct image_topic *topic, const struct image_part *part);
+/* The same for some restored topics in each round. The backup of a partition that nobody uses would lack its gap. */
+void floor_try_idle(struct worker *w, uint64_t round);
 /* FLOOR-3: whether retention has removed only offsets of the gap between this position and the log's start. */
 bool floor_has_expired_gap(const struct image_topic *topic, const struct image_part *part, int64_t position,
 			   int64_t log_start);

@@ -10,6 +10,7 @@
 #include "broker/forward.h"
 #include "broker/limit.h"
 #include "broker/tier_client/tier_client.h"
+#include "broker/worker/floor.h"
 #include "broker/worker/relay.h"
 #include "broker/worker/traffic/ledger.h"
 #include "broker/worker/txn_verify.h"
@@ -169,6 +170,7 @@ static void on_tick(struct loop_timer *t)
 	if (w->ticks % IDLE_TICKS == 0) {
 		conn_close_idle(w);
 		conn_count_queued(w);
+		floor_try_idle(w, w->ticks / IDLE_TICKS);
 	}
 	if (w->draining)
 		drain_conns(w);		/* those whose time for a login is over */

@@ -83,6 +83,16 @@ def test_a_restored_topic_is_not_to_be_copied_over_and_added_partitions_are_name
     assert "moldau produce" not in output and "begin at offset 0" in output
 
 
+def test_a_partition_that_nobody_uses_gets_its_gap_into_the_backup(tiered):
+    cluster, right, _ = with_bad_record(tiered)
+    produce(cluster, "orders", [b"bad payload"] * 47)
+    cluster.moldau(*BACK, "--at", right)
+    plan = "restore", *store_of(cluster), "--topic", "orders", "--as", "copy", "--dry-run"
+    wait_backed_up(cluster)
+    wait_for("the gap", lambda: [topic["offsets"] for topic in as_json(cluster, *plan)["topics"]
+                                 if topic["selected"]] == [50], 60)
+
+
 def test_a_gap_is_replicated_and_tiered_and_a_share_group_passes_it(tiered):
     cluster = tiered(brokers=3, settings=FAST | {"offsets.topic.replication.factor": 3})
     cluster.create_tiered_topic("orders", replicas=3)
