@@ -1,13 +1,13 @@
 /* positions.c - see positions.h. */
 #include "backup/positions.h"
 
-#include "meta/state.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
 #include "wire/mp.h"
 
 #define LIST_GROUPS_VERSION 3
 #define OFFSET_FETCH_VERSION 5
+#define POSITION_MAX (INT64_C(1) << 39)
 
 struct walk {
 	const struct backup_port *port;
@@ -19,8 +19,8 @@ struct walk {
 
 static void visit_position(const struct walk *walk, struct str topic, int32_t partition, int64_t offset)
 {
-	/* A client may commit any number. */
-	if (partition >= 0 && offset > 0 && offset <= META_FLOOR_MAX)
+	/* A client may commit any number. A timestamp would make a gap of a thousand segments. */
+	if (partition >= 0 && offset > 0 && offset <= POSITION_MAX)
 		walk->visit(walk->ctx, topic, partition, offset);
 }
 

@@ -145,7 +145,7 @@ def test_compaction_goes_across_a_gap(tiered):
 
 
 @pytest.mark.parametrize(("interval_ms", "position", "expected"),
-                         [(400, 60, 100), (0, 100, 100), (0, 1 << 33, 1 << 33)])
+                         [(400, 60, 100), (400, 1_800_000_000_000, 100), (0, 100, 100), (0, 1 << 33, 1 << 33)])
 def test_a_lost_partition_goes_on_after_what_the_groups_and_the_backup_know(tiered, interval_ms, position, expected):
     cluster = tiered(brokers=3, settings=FAST | {"backup.interval.ms": interval_ms,
                                                  "offsets.topic.replication.factor": 3})
@@ -161,10 +161,11 @@ def test_a_lost_partition_goes_on_after_what_the_groups_and_the_backup_know(tier
     wait_for_problem(cluster, "partition_copy_missing")
     cluster.wait_in_sync("__consumer_offsets")
     assert committed(cluster, "orders") == position
-    assert as_json(cluster, "brokers", "accept-loss", str(owner.id))["partitions"] == [
-        {"topic": "orders", "partition": 0, "next_offset": expected}]
+    for options in ["--dry-run"], []:
+        assert as_json(cluster, "brokers", "accept-loss", str(owner.id), *options)["partitions"] == [
+            {"topic": "orders", "partition": 0, "next_offset": expected}]
     produce(cluster, "orders", [b"new"])
-    assert first_from(cluster, position) == first_from(cluster, 0) == (expected, b"new")
+    assert first_from(cluster, min(position, expected)) == first_from(cluster, 0) == (expected, b"new")
     if interval_ms:
         wait_backed_up(cluster)
         assert "earlier_loss" in differences(as_json(cluster, "topics", "restore", "orders", "--as", "copy"))

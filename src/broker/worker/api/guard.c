@@ -8,6 +8,7 @@
 #include "broker/worker/api/guard_rules.h"
 #include "broker/worker/traffic/reasons.h"
 #include "broker/worker/worker.h"
+#include "meta/backups.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 #include "wire/reflect.h"
@@ -208,6 +209,10 @@ static int16_t apply_check(const struct pass *p, struct guard_check c, struct re
 		break;
 	case GUARD_IF_NOT_EMPTY:
 		if (name.len <= 0)
+			return KAFKA_NONE;
+		break;
+	case GUARD_UNLESS_FLOORS:
+		if (reflect_number(p->request, "step") == RESTORE_FLOORS)
 			return KAFKA_NONE;
 		break;
 	case GUARD_IDEMPOTENT_IF_NULL:

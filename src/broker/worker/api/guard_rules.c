@@ -171,7 +171,8 @@ static const struct guard_rule rules[] = {
 	{ KAFKA_DISCARD_TIERED_RECORDS, .levels = { REQUEST(NEEDS(DELETE, TOPIC, "topic")) } },
 	{ KAFKA_DESCRIBE_BACKUP, .levels = { REQUEST(CLUSTER(DESCRIBE)) } },
 	{ KAFKA_DELETE_BACKUP, .levels = { REQUEST(CLUSTER(ALTER), NEEDS(DELETE, TOPIC, "topic")) } },
-	{ KAFKA_RESTORE_BACKUP, .levels = { REQUEST(CLUSTER(ALTER), CLUSTER(ALTER_CONFIGS)) } },
+	{ KAFKA_RESTORE_BACKUP, .levels = {
+		REQUEST(CLUSTER(ALTER), NEEDS(ALTER_CONFIGS, CLUSTER, NULL, .selector = GUARD_UNLESS_FLOORS)) } },
 	/* The brokers carry it out with their own permissions, so it needs all that it may do to a topic. */
 	{ KAFKA_START_RESTORE, .levels = {
 		REQUEST(CLUSTER(ALTER), CLUSTER(ALTER_CONFIGS), NEEDS(READ, TOPIC, "topic"),

@@ -27,6 +27,7 @@ enum guard_selector {
 	GUARD_BY_KEY_TYPE,		/* FindCoordinator's key_type */
 	GUARD_IF_NOT_NULL,		/* nothing is needed if the name is null */
 	GUARD_IF_NOT_EMPTY,		/* nor if it is empty */
+	GUARD_UNLESS_FLOORS,		/* whoever may accept a loss must be able to make its gap */
 	GUARD_IDEMPOTENT_IF_NULL,	/* a null name needs IdempotentWrite, or Write on some topic */
 };
 
