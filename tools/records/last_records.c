@@ -1,6 +1,9 @@
 /* last_records.c - see last_records.h. Kafka reads only forwards, so growing windows step back from the end. */
 #include "last_records.h"
 
+#include "base/minmax.h"
+
+#define EXCESS_MAX 20000		/* records of a window beyond the wanted number */
 #define WINDOW_MAX (INT64_C(1) << 40)
 
 static void keep_newest(struct kept_records *list, size_t n)
@@ -21,6 +24,12 @@ static void release_list(struct kept_records *list)
 	*list = (struct kept_records){ 0 };
 }
 
+/* A window that has grown across a gap in the offsets may cover all of the log before it. */
+static bool has_overshot(const struct last_records *last)
+{
+	return last->found > last->wanted + EXCESS_MAX;
+}
+
 static bool on_record(void *ctx, const struct fetched_record *fetched)
 {
 	struct last_records *last = ctx;
@@ -35,7 +44,11 @@ static bool on_record(void *ctx, const struct fetched_record *fetched)
 	last->window.v[last->window.n++] = (struct kept_record){
 		fetched->record.timestamp, mem_strdup(text.len > 0 ? (const char *)text.p : "", (size_t)text.len),
 		(size_t)text.len };
-	return true;
+	last->found++;
+	if (!has_overshot(last))
+		return true;
+	last->range.stop = fetched->record.offset + 1;
+	return false;
 }
 
 /* Takes over both lists, and keeps the order within each. Without by_time, all of `a` come first. */
@@ -55,20 +68,30 @@ static struct kept_records merge(struct kept_records a, struct kept_records b, b
 int last_records_add(struct last_records *last, const struct cursor *cursor)
 {
 	struct kept_records own = { 0 };
-	struct cursor window = *cursor;
-	int64_t size = (int64_t)last->wanted;
+	int64_t size = (int64_t)last->wanted, stop = cursor->stop;
+	int64_t dense_at = -1;		/* where a window has found too many records */
 	int status = CLI_OK;
 
 	last->reader->on_record = on_record;
 	last->reader->ctx = last;
-	while (status == CLI_OK && own.n < last->wanted && window.stop > cursor->next) {
-		int64_t start = window.stop - cursor->next > size ? window.stop - size : cursor->next;
+	last->range = *cursor;
+	while (status == CLI_OK && own.n < last->wanted && stop > cursor->next) {
+		if (dense_at >= 0 && dense_at <= stop)
+			size = max((stop - dense_at) / 2, (int64_t)last->wanted);
+		int64_t start = stop - cursor->next > size ? stop - size : cursor->next;
 
-		window.next = start;
-		status = reader_read_range(last->reader, &window);
+		last->range.next = start;
+		last->range.stop = stop;
+		last->found = 0;
+		status = reader_read_range(last->reader, &last->range);
+		if (has_overshot(last)) {
+			dense_at = last->range.stop;
+			release_list(&last->window);
+			continue;
+		}
 		own = merge(last->window, own, false, last->wanted);
 		last->window = (struct kept_records){ 0 };
-		window.stop = start;
+		stop = start;
 		size = size < WINDOW_MAX ? 4 * size : size;
 	}
 	last->merged = merge(last->merged, own, true, last->wanted);

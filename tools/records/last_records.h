@@ -22,6 +22,8 @@ struct last_records {
 	struct printer *printer;
 	size_t wanted;
 	struct kept_records merged, window;
+	struct cursor range;		/* of the window */
+	size_t found;			/* in that so far */
 };
 
 /* Adds those in [cursor->next, cursor->stop) that the printer's filters let through. Returns the exit status. */

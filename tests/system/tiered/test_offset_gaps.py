@@ -5,6 +5,7 @@ import pathlib
 import pytest
 from confluent_kafka import Consumer, TopicPartition
 
+from harness.browser import Browser
 from harness.cluster import wait_for
 from harness.control import backups as managed
 from harness.control_plane import ControlPlane
@@ -241,3 +242,32 @@ def test_a_managed_cluster_gets_the_gap_that_is_asked_for():
         clone = managed.launch(plane, "restore", "clone", "--from", "shop", "--clone", "--bump-offsets", "1000")
         clone.moldau("produce", "orders", stdin="three\n")
         assert clone.moldau("consume", "orders", "-o", "beginning", "-e", "--format", "%o ") == "0 1 1002 "
+
+
+READ_NEWEST = """
+import('/console/assets/reader.js').then(async ({ Reader }) => {
+  const reader = new Reader('clone', 'many', { from: 'newest', filter: arguments[0] });
+  const advance = reader.advance.bind(reader);
+  let requests = 0;
+  reader.advance = (cursors) => {
+    reader.stopped = ++requests > 300;
+    return advance(cursors);
+  };
+  await reader.loadPage();
+  arguments[1](reader.records.map((record) => record.offset));
+});"""
+
+
+@isolated
+def test_the_newest_records_are_found_behind_a_large_gap():
+    with ControlPlane() as plane, Browser(plane) as browser:
+        shop = managed.launch(plane, "create", "shop", *managed.SMALL, "--backup", "400ms")
+        shop.moldau("topics", "create", "many", "--partitions", "1")
+        shop.moldau("produce", "many", stdin="".join(f"{n}\n" for n in range(60_000)))
+        managed.fill(shop)
+        clone = managed.launch(plane, "restore", "clone", "--from", "shop", "--clone", "--bump-offsets", "1000000000")
+        assert clone.moldau("consume", "many", "--last", "3") == "59997\n59998\n59999\n"
+        browser.sign_in()
+        assert browser.driver.execute_async_script(READ_NEWEST, {})[:50] == list(range(59_999, 59_949, -1))
+        found = browser.driver.execute_async_script(READ_NEWEST, {"contains": "7777"})
+        assert found == [57_777, 47_777, 37_777, 27_777, 17_777, 7777]

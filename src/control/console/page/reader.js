@@ -163,6 +163,10 @@ export class Reader {
     return Boolean(this.cursors?.every((cursor) => cursor.done && cursor.buffer.length === 0));
   }
 
+  get leastWindow() {
+    return this.searching ? SEARCH_WINDOW : this.share;
+  }
+
   async loadPartitions(timeoutMs = 0) {
     const { partition } = this.selection;
     const load = async () =>
@@ -182,9 +186,26 @@ export class Reader {
     return partitions.map((p) => {
       const timed = byTime.get(partitionKey(p)) ?? -1;
       const next = { oldest: p.start, offset: Math.max(at, p.start), time: timed < 0 ? p.end : timed }[from] ?? p.end;
-      const window = this.searching ? SEARCH_WINDOW : this.share;
-      return this.settle({ ...p, next, window, windowStart: p.end, buffer: [], pending: [] });
+      const window = { window: this.leastWindow, windowStart: p.end, scanned: 0, denseAt: -1 };
+      return this.settle({ ...p, ...window, next, buffer: [], pending: [] });
     });
+  }
+
+  /** A window that has grown across a gap in the offsets may cover all of the log before it. */
+  hasOvershot(cursor) {
+    const found = this.searching ? cursor.scanned : cursor.pending.length;
+    return cursor.window > this.leastWindow && found >= 2 * this.leastWindow;
+  }
+
+  /** It reaches at most half way to where a larger one has found too many records. */
+  openWindow(cursor) {
+    if (cursor.denseAt >= 0) {
+      const half = Math.ceil((cursor.end - cursor.denseAt) / 2);
+      cursor.window = Math.max(this.leastWindow, Math.min(cursor.window, half));
+      if (half <= 0) cursor.denseAt = -1;
+    }
+    cursor.scanned = 0;
+    cursor.next = cursor.windowStart = Math.max(cursor.start, cursor.end - cursor.window);
   }
 
   /** Makes what a cursor has read available, and moves it to the next window when one is complete. */
@@ -192,11 +213,16 @@ export class Reader {
     if (!this.backwards) {
       cursor.buffer.push(...cursor.pending.splice(0));
     } else if (cursor.next >= cursor.end) {
-      const sparse = !this.searching && cursor.pending.length === 0 && cursor.windowStart < cursor.end;
-      if (sparse) cursor.window = Math.min(4 * cursor.window, WINDOW_MAX);
+      const sparse = this.searching ? cursor.scanned === 0 : cursor.pending.length === 0;
+      if (sparse && cursor.windowStart < cursor.end) cursor.window = Math.min(4 * cursor.window, WINDOW_MAX);
       cursor.buffer = cursor.buffer.concat(cursor.pending.splice(0).reverse());
       cursor.end = cursor.windowStart;
-      cursor.next = cursor.windowStart = Math.max(cursor.start, cursor.end - cursor.window);
+      this.openWindow(cursor);
+    } else if (this.hasOvershot(cursor)) {
+      this.scanned -= cursor.scanned;
+      cursor.pending = [];
+      cursor.denseAt = cursor.next;
+      this.openWindow(cursor);
     }
     cursor.done = cursor.next >= cursor.end;
     return cursor;
@@ -212,6 +238,7 @@ export class Reader {
       if (error || unreadable) this.problems.add(`Partition ${partition}: ${error?.text ?? unreadable}`);
       cursor.pending.push(...records.map((record) => ({ ...record, partition })));
       cursor.next = error ? cursor.end : next;
+      cursor.scanned += scanned;
       this.scanned += scanned;
       this.unsearched += unsearched;
       this.unsearchedReason ||= unsearchedReason ?? '';
