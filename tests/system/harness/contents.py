@@ -9,14 +9,25 @@ from kafka import KafkaAdminClient
 from kafka.protocol.produce import ProduceRequest, ProduceResponse
 from kafka.record.default_records import DefaultRecordBatchBuilder
 
+from harness.cluster import wait_for
 from harness.timing import scaled
 
 TOPIC_CONFIG = 1                    # the source of a config that was set on the topic
 YEAR_2100_MS = 4102444800000        # a producer whose records bear this time does not expire
 
 
+def ask_for_ends(consumer, topic, partition):
+    """None while a broker that has just started opens the log. librdkafka does not repeat this request by itself."""
+    try:
+        return consumer.get_watermark_offsets(ck.TopicPartition(topic, partition), scaled(30))
+    except ck.KafkaException as error:
+        if error.args[0].code() not in (ck.KafkaError.NOT_LEADER_FOR_PARTITION, ck.KafkaError.LEADER_NOT_AVAILABLE):
+            raise
+        return None
+
+
 def read_partition(consumer, topic, partition):
-    low, high = consumer.get_watermark_offsets(ck.TopicPartition(topic, partition), 30)
+    low, high = wait_for(f"a leader of {topic}-{partition}", lambda: ask_for_ends(consumer, topic, partition))
     consumer.assign([ck.TopicPartition(topic, partition, low)])
     digest, count = hashlib.sha256(), 0
     while True:
