@@ -8,9 +8,21 @@ from confluent_kafka import Producer
 
 from harness.client_bugs import client_sees_new_topic_id
 from harness.cluster import BUILD, wait_for
+from harness.health import wait_for_problem
 from harness.logins import command_options, command_variables, librdkafka
 from harness.manual import examples
-from harness.tiered.backups import FAST, as_json, beside, committed, destroy, outcome, read, store_of, wait_backed_up
+from harness.tiered.backups import (
+    FAST,
+    as_json,
+    beside,
+    committed,
+    destroy,
+    outcome,
+    produce,
+    read,
+    store_of,
+    wait_backed_up,
+)
 from harness.tiered.restores import (
     ALL,
     GOOD,
@@ -180,3 +192,30 @@ def test_the_commands_of_the_manual(tiered, tmp_path):
     assert read(new, "orders") == read(new, "earlier-orders") == GOOD
     new.moldau("backup", "delete", "--topic", "orders", "--erase")  # the topic that was deleted at first
     run_examples(new, [erasing], right, tmp_path)
+
+
+def test_whoever_may_accept_a_loss_may_make_its_gap_but_take_no_other_step(tiered):
+    cluster = tiered(brokers=3, settings=FAST | {"offsets.topic.replication.factor": 3})
+    cluster.create_topic("orders", replicas=1)
+    produce(cluster, "orders", [b"old"] * 10)
+    committed(cluster, "orders", 10)
+    cluster.moldau("users", "set", "bob", stdin="secret-password\n")
+    for words in ("Alter", "--cluster-resource"), ("Describe", "--topic", "*", "--group", "*"):
+        cluster.moldau("acls", "add", "--allow-principal", "User:bob", "--operation", *words)
+    login = librdkafka(cluster.bootstrap) | {"sasl.username": "bob", "sasl.password": "secret-password"}
+
+    def as_bob(*args):
+        options = [word for name, value in login.items() for word in ("-X", f"{name}={value}")]
+        return subprocess.run([f"{BUILD}/moldau", *args, *options], capture_output=True, text=True, check=False)
+
+    wait_backed_up(cluster)
+    refused = as_bob("restore", *store_of(cluster), "--topic", "orders", "--as", "copy")
+    assert refused.returncode == 1 and "authoriz" in refused.stderr.lower(), refused
+    owner = cluster.leader("orders")
+    owner.kill()
+    owner.wipe()
+    owner.start()
+    wait_for_problem(cluster, "partition_copy_missing")
+    assert as_bob("brokers", "accept-loss", str(owner.id)).returncode == 0
+    produce(cluster, "orders", [b"new"])
+    assert read(cluster, "orders") == [(10, b"new")]
