@@ -130,17 +130,15 @@ void floor_try_idle(struct worker *w, uint64_t round)
 		try_topic(w, (uint32_t)((round * ROUND_TOPICS + i) % topics));
 }
 
-bool floor_has_expired_gap(const struct image_topic *topic, const struct image_part *part, int64_t position,
-			   int64_t log_start)
+bool floor_has_expired_gap(const struct image_topic *topic, int32_t partition, int64_t position,
+			   const struct part_view *view)
 {
-	if (position < 0 || position >= log_start || log_start > part->offset_floor)
+	if (position >= view->log_start || partition >= topic->origin_ends.len / ORIGIN_END_BYTES)
 		return false;
-	if (part->index < topic->origin_ends.len / ORIGIN_END_BYTES) {
-		const struct origin_end end = origin_end_at(topic->origin_ends, part->index);
+	/* No batch would move the consumer, so it would never reach the end. A reset skips nothing in an empty log. */
+	if (view->log_start == view->end)
+		return false;
+	const struct origin_end end = origin_end_at(topic->origin_ends, partition);
 
-		if (log_start <= end.gap)
-			return position >= end.restored;
-	}
-	/* The gap of an accepted loss has no recorded start. Its marker may be left, in a segment of its own. */
-	return log_start >= part->offset_floor - 1;
+	return position >= end.restored && view->log_start <= end.gap;
 }

@@ -12,7 +12,7 @@ void floor_try(struct worker *w, const struct image_topic *topic, const struct i
 /* The same for some restored topics in each round. The backup of a partition that nobody uses would lack its gap. */
 void floor_try_idle(struct worker *w, uint64_t round);
 /* FLOOR-3: whether retention has removed only offsets of the gap between this position and the log's start. */
-bool floor_has_expired_gap(const struct image_topic *topic, const struct image_part *part, int64_t position,
-			   int64_t log_start);
+bool floor_has_expired_gap(const struct image_topic *topic, int32_t partition, int64_t position,
+			   const struct part_view *view);
 
 #endif

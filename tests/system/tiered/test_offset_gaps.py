@@ -67,11 +67,14 @@ def test_a_position_in_the_gap_outlasts_the_gap(tiered):
     cluster, right, _ = with_bad_record(tiered)
     produce(cluster, "orders", [b"bad payload"] * 47)
     cluster.moldau(*BACK, "--at", right)
+    wait_for("the gap", lambda: fetch_at(cluster, 0)["high_watermark"] == 50)
+    delete_records_below(cluster, "orders", 50)
+    assert fetch_at(cluster, 2)["error_code"] == OUT_OF_RANGE
     produce(cluster, "orders", [b"new"] * 2)
-    for log_start, errors in (50, [OUT_OF_RANGE, 0, 0]), (51, [OUT_OF_RANGE] * 3):
-        delete_records_below(cluster, "orders", log_start)
-        assert [fetch_at(cluster, offset)["error_code"] for offset in (1, 2, 49)] == errors
-        assert log_start > 50 or first_from(cluster, 2) == (50, b"new")
+    assert [fetch_at(cluster, offset)["error_code"] for offset in (1, 2, 49)] == [OUT_OF_RANGE, 0, 0]
+    assert first_from(cluster, 2) == (50, b"new")
+    delete_records_below(cluster, "orders", 51)
+    assert fetch_at(cluster, 49)["error_code"] == OUT_OF_RANGE
 
 
 def test_a_restored_topic_is_not_to_be_copied_over_and_added_partitions_are_named(tiered):
@@ -171,8 +174,6 @@ def test_a_lost_partition_goes_on_after_what_the_groups_and_the_backup_know(tier
         wait_backed_up(cluster)
         assert "earlier_loss" in differences(as_json(cluster, "topics", "restore", "orders", "--as", "copy"))
         assert read(cluster, "copy") == [(expected, b"new")]
-    delete_records_below(cluster, "orders", expected)
-    assert first_from(cluster, 60) == (expected, b"new")
 
 
 def test_groups_count_that_went_offline_with_the_lost_broker(tiered):

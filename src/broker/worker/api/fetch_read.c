@@ -625,7 +625,7 @@ static void read_partition(struct fetch *f, uint32_t i, struct api_place *place)
 	g->log_start = v.log_start;
 	want->limit = limit_of(f, &v);
 	/* FLOOR-3: after OFFSET_OUT_OF_RANGE, a consumer would by default go on at the end, and skip new records. */
-	if (f->replica_id < 0 && floor_has_expired_gap(&place->topic, &place->part, want->offset, v.log_start))
+	if (f->replica_id < 0 && floor_has_expired_gap(&place->topic, want->partition, want->offset, &v))
 		want->offset = v.log_start;
 	if (!v.leads && place->part.leader == w->env->node_id)
 		set_error(f, g, KAFKA_NOT_LEADER_OR_FOLLOWER);
