@@ -7,6 +7,7 @@
  */
 #include <stdio.h>
 
+#include "tiers.h"
 #include "world.h"
 
 #define PROGRESS_TIMEOUT_US (10 * SECONDS)
@@ -208,6 +209,32 @@ static const char *find_stuttering_leader(void)
 	return NULL;
 }
 
+static bool needs_tier_to_rejoin(const struct broker *b, const struct partition *p)
+{
+	const struct meta_part *part = quorum_partition(p);
+
+	if (!part || part->leader < 0 || meta_ids_has(&part->isr, b->id))
+		return false;
+	const struct replica *own = &b->replicas[p - world.partitions];
+	const struct replica *leader = &world.brokers[part->leader - 1].replicas[p - world.partitions];
+
+	if (!own->online || !leader->online)
+		return false;
+	return leader->view.log_start < leader->view.local_log_start &&
+	       own->view.end < leader->view.local_log_start;
+}
+
+/* TIER-9: a restart at the tier's end needs a lease, and a new tier process gets none until a new claim is listed. */
+static void list_claims_if_needed(void)
+{
+	for (const struct broker *b = world.brokers; b < world.brokers + world.n_brokers; b++)
+		for (const struct partition *p = world.partitions; p < world.partitions + world.n_partitions; p++)
+			if (bucket.faults.unlisted && needs_tier_to_rejoin(b, p)) {
+				trace("store", "lists claims again: b%d needs the tier of %s", b->id, p->name);
+				bucket.faults.unlisted = NULL;
+			}
+}
+
 /* Each of its steps takes a sync, so only the limit of the phase applies. */
 static const char *find_missing_broker(void)
 {
@@ -223,8 +250,10 @@ const char *outage_unfinished(void)
 	uint64_t elapsed_us = world.sim.now_us - world.phase_since_us;
 	uint64_t timeout_us = PROGRESS_TIMEOUT_US + (outage.silences_clients ? CLIENT_TIMEOUT_US : 0);
 
-	if (outage.kind == SLOW_QUORUM)
+	if (outage.kind == SLOW_QUORUM) {
+		list_claims_if_needed();
 		return stalled ? stalled : find_missing_broker();
+	}
 	if (!stalled && outage.kind == DISK_STUTTERS)
 		stalled = find_stuttering_leader();
 	if (stalled && elapsed_us > timeout_us)
