@@ -11,6 +11,7 @@ from kazoo.security import make_acl
 from harness.cluster import BUILD, wait_for
 from harness.isolated import isolated, sh
 from harness.procs import Pair
+from harness.timing import scaled
 
 pytestmark = pytest.mark.skipif(not Path("/proc/net/if_inet6").exists(), reason="this kernel has no IPv6")
 
@@ -24,7 +25,7 @@ def accepts(host, port):
 
 
 def list_topics(bootstrap):
-    subprocess.run([f"{BUILD}/moldau", "topics", "list", "--bootstrap", bootstrap], check=True, timeout=60)
+    subprocess.run([f"{BUILD}/moldau", "topics", "list", "--bootstrap", bootstrap], check=True, timeout=scaled(60))
 
 
 @isolated

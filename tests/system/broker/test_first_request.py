@@ -8,6 +8,7 @@ from harness import health
 from harness.cluster import preload, wait_for
 from harness.kafka_schema import Connection
 from harness.replicated import ReplicatedCluster
+from harness.timing import scaled
 
 SLOW_SYNCS = """
 #include <sys/syscall.h>
@@ -30,7 +31,7 @@ def test_the_first_metadata_response_names_the_broker(monkeypatch, tmp_path):
     broker = cluster.brokers[1]
 
     def first_response():
-        with contextlib.suppress(ConnectionRefusedError), Connection(broker.address, timeout=60) as connection:
+        with contextlib.suppress(ConnectionRefusedError), Connection(broker.address, timeout=scaled(60)) as connection:
             return connection.call("Metadata", 12, topics=None)
         return None
     try:
@@ -47,7 +48,8 @@ def test_a_replicated_topic_can_be_created_as_soon_as_a_new_cluster_lists_its_br
     cluster = cluster_with_slow_quorum(monkeypatch, tmp_path, brokers=2)
 
     def create():
-        with contextlib.suppress(ConnectionRefusedError), Connection(cluster.brokers[1].address, timeout=60) as kafka:
+        with contextlib.suppress(ConnectionRefusedError), Connection(cluster.brokers[1].address,
+                                                                     timeout=scaled(60)) as kafka:
             if len(kafka.call("Metadata", 12, topics=None)["brokers"]) == 2:
                 return kafka.call("CreateTopics", 7, timeout_ms=60000, topics=[
                     {"name": "t", "num_partitions": 1, "replication_factor": 2}])["topics"]

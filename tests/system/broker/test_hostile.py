@@ -13,6 +13,7 @@ import time
 import pytest
 
 from harness.cluster import Cluster, wait_for
+from harness.timing import scaled
 
 BATCHES = os.path.join(os.path.dirname(__file__), "..", "..", "golden", "batches")
 GOLDEN = os.path.join(os.path.dirname(__file__), "..", "..", "golden", "wire", "vectors.txt")
@@ -46,7 +47,7 @@ def frame(key, version, body=b"", flexible=False, correlation=7):
 
 
 def connect(cluster):
-    s = socket.create_connection(("127.0.0.1", cluster.port), timeout=60)
+    s = socket.create_connection(("127.0.0.1", cluster.port), timeout=scaled(60))
     s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     return s
 

@@ -52,7 +52,7 @@ def test_the_limit_for_decompressed_records_can_be_reached(cluster):
 def test_a_large_group_record_is_loaded_again(cluster):
     def until_served(api, version, **values):
         def ask():
-            with Connection(cluster.bootstrap, timeout=300) as connection:
+            with Connection(cluster.bootstrap, timeout=scaled(300)) as connection:
                 response = connection.call(api, version, **values)
             return response["error_code"] not in (14, 15, 16) and response
         response = wait_for(f"{api} is served", ask, 300)

@@ -138,7 +138,7 @@ def test_prometheus_discovers_brokers_and_every_shipped_query_finds_its_series()
         Path("access-key").write_text(f"{key}:{plane.env['AWS_SECRET_ACCESS_KEY']}\n")
         Path("prometheus.yml").write_text(Path("prometheus.yml").read_text().replace("15s", "1s"))
         for arguments in (["check", "config", "prometheus.yml"], ["test", "rules", "alerts_test.yml"]):
-            subprocess.run([PROGRAMS / "promtool", *arguments], check=True, timeout=120)
+            subprocess.run([PROGRAMS / "promtool", *arguments], check=True, timeout=scaled(120))
         Path("alerts.yml").write_text(re.sub(r"for: \w+", "for: 1s", Path("alerts.yml").read_text()))
         server = subprocess.Popen([PROGRAMS / "prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=tsdb",
                                    "--web.listen-address=127.0.0.1:9090", "--log.level=warn"])

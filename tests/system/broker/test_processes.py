@@ -17,6 +17,7 @@ import pytest
 from harness import health
 from harness.cluster import BUILD, Cluster, Late, free_port, open_files, preload, wait_for
 from harness.procs import ApiConn, Pair, log_ms, metadata, now_ms
+from harness.timing import scaled
 
 
 @pytest.fixture()
@@ -463,7 +464,7 @@ def test_restarts_in_metrics_equal_the_kills():
 # ---- what refuses to start, at once and with a reason ----
 
 def refused(pair, *more, status, words, command=None):
-    r = subprocess.run(command or pair.command(*more), capture_output=True, text=True, timeout=60)
+    r = subprocess.run(command or pair.command(*more), capture_output=True, text=True, timeout=scaled(60))
     for w in [*words]:
         assert w in r.stderr, r.stderr
     assert r.returncode == status, (r.returncode, r.stderr)

@@ -13,6 +13,7 @@ from harness.channel.lake_table import create_table
 from harness.channel.topic_traffic import numbered, produce
 from harness.cluster import Cluster, free_port, wait_for
 from harness.schema_registry import Registry
+from harness.timing import scaled
 
 # ruff: noqa: F811
 
@@ -89,7 +90,7 @@ def test_a_property_that_the_schema_lacks_is_reported_and_fails_no_probe(start):
     address = f"127.0.0.1:{free_port()}"
     channel = start("lacking", [b'{"orderId": 1, "coupon": "x"}'], **{"status.listener": address})
     assert " coupon " in channel.wait_code("values_not_stored")["message"]
-    probe = http.client.HTTPConnection(address, timeout=60)
+    probe = http.client.HTTPConnection(address, timeout=scaled(60))
     probe.request("GET", "/health")
     assert probe.getresponse().status == 200
 

@@ -22,6 +22,7 @@ from harness.command.clients import PASSWORD, ask, options_of_user, report
 from harness.kafka_schema import Connection, context_trusting
 from harness.old_kafka import relay_as_kafka_2_8
 from harness.sharewire import coordinator_call
+from harness.timing import scaled
 
 ESCAPE = "\x1b[2J\x1b]0;title\x07\0\u202e"
 
@@ -109,7 +110,7 @@ def test_the_traffic_of_an_older_broker_is_not_known(replicated):
     threading.Thread(target=relay_as_kafka_2_8, args=(listener, cluster.brokers[1]), daemon=True).start()
     for command in (["top"], ["clients"], ["clients", "refusals"]):
         result = subprocess.run([f"{BUILD}/moldau", *command, "--bootstrap", address], capture_output=True, text=True,
-                                timeout=60, check=False)
+                                timeout=scaled(60), check=False)
         assert result.returncode == 1 and "broker 1 is not known: it runs an older release" in result.stderr
 
 

@@ -10,6 +10,7 @@ import pytest
 
 from harness.cluster import BUILD, Cluster, wait_for
 from harness.old_kafka import API_VERSIONS, read_frame
+from harness.timing import scaled
 
 CREATE_TOPICS, DESCRIBE_CONFIGS, DESCRIBE_LOG_DIRS, DESCRIBE_PROBLEMS = 19, 32, 35, 30007
 
@@ -49,7 +50,7 @@ def closing_relay(cluster, times=float("inf"), served=(API_VERSIONS, DESCRIBE_LO
 
 def moldau(bootstrap, line):
     return subprocess.run([f"{BUILD}/moldau", *line.split(), "--bootstrap", bootstrap], input="two\n",
-                          capture_output=True, text=True, timeout=120, check=False)
+                          capture_output=True, text=True, timeout=scaled(120), check=False)
 
 
 @pytest.mark.parametrize("line", ["consume t --from-beginning --count 1", "produce t", "topics list",

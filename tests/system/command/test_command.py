@@ -203,7 +203,7 @@ def test_consumers_of_a_group_share_a_topic(cluster):
     def end(*all):
         for x in all:
             x.send_signal(signal.SIGINT)
-        out = [x.communicate(timeout=30)[0].split() for x in all]
+        out = [x.communicate(timeout=scaled(30))[0].split() for x in all]
         assert all_ended(all), out
         return [int(i) for lines in out for i in lines]
 
@@ -292,9 +292,10 @@ def test_output_that_cannot_be_written_is_told(cluster):
     for args in (["version"], ["topics", "--help"], ["topics", "list", *at], ["groups", "list", "--output", "json", *at],
                  ["consume", "cmd-o", "--from-beginning", *at]):
         with open("/dev/full", "w") as full:
-            r = subprocess.run([MOLDAU, *args], stdout=full, stderr=subprocess.PIPE, text=True, timeout=30)
+            r = subprocess.run([MOLDAU, *args], stdout=full, stderr=subprocess.PIPE, text=True, timeout=scaled(30))
         assert r.returncode == 1 and "could be written" in r.stderr, (args, r)
-        r = subprocess.run([MOLDAU, *args], stderr=subprocess.PIPE, text=True, timeout=30, preexec_fn=lambda: os.close(1))
+        r = subprocess.run([MOLDAU, *args], stderr=subprocess.PIPE, text=True,
+                           timeout=scaled(30), preexec_fn=lambda: os.close(1))
         assert r.returncode == 1 and "could be written" in r.stderr, (args, r)
 
 
@@ -312,7 +313,7 @@ def test_input_that_cannot_be_read_is_told(cluster, tmp_path):
     fd = os.open(tmp_path, os.O_RDONLY)
     p = producer(cluster, "cmd-i", fd)
     os.close(fd)
-    assert b"cannot read the standard input" in p.communicate(timeout=30)[1] and p.returncode == 1
+    assert b"cannot read the standard input" in p.communicate(timeout=scaled(30))[1] and p.returncode == 1
 
 
 def test_lines_are_sent_when_the_input_pauses(cluster):
@@ -348,7 +349,7 @@ def test_a_consumer_goes_on_after_its_broker_was_away():
     c.stop()
     c.start()
     c.moldau("produce", "t", stdin="three\n")
-    assert p.communicate(timeout=30)[0] == "three\n" and p.returncode == 0
+    assert p.communicate(timeout=scaled(30))[0] == "three\n" and p.returncode == 0
     c.finish()
 
 
@@ -372,7 +373,7 @@ def test_a_producer_goes_on_after_its_broker_was_away():
     c.stop()
     send(10)
     c.start()
-    said = p.communicate(timeout=60)[1].decode()
+    said = p.communicate(timeout=scaled(60))[1].decode()
     assert p.returncode == 0 and f"sent {sent} records" in said, said
     assert topic_lines(c, "t") == [str(i) for i in range(sent)]
     c.finish()
@@ -403,7 +404,7 @@ def test_what_was_read_is_sent_before_an_interrupt_ends_it(cluster, tmp_path):
         p = producer(cluster, "cmd-y", f, "--batch", "100")
         wait_for("it reads", read)
         p.send_signal(signal.SIGTERM)
-        said = p.communicate(timeout=30)[1].decode()
+        said = p.communicate(timeout=scaled(30))[1].decode()
         sent = read() // len(line)
     assert p.returncode == -signal.SIGTERM and f"sent {sent} records" in said
     assert len(topic_lines(cluster, "cmd-y")) == sent
@@ -457,7 +458,7 @@ def test_names_and_values_of_any_bytes_are_valid_json(cluster):
         at = ["--quorum", "127.0.0.1:" + f.read().strip()]
 
     def quorum(*args):
-        r = subprocess.run([MOLDAU, "quorum", *args, *at], capture_output=True, timeout=60)
+        r = subprocess.run([MOLDAU, "quorum", *args, *at], capture_output=True, timeout=scaled(60))
         assert r.returncode == 0, r
         return r.stdout
     quorum("set", "/cmd", "x", "--create")
@@ -531,7 +532,7 @@ def test_the_first_steps_that_dev_prints_work(cluster):
         steps = [x.strip() for x in f if x.startswith("    ")]
     assert len(steps) == 3
     for _ in range(2):                  # they are printed at each start
-        r = subprocess.run(["sh", "-ec", "\n".join(steps)], capture_output=True, text=True, timeout=60)
+        r = subprocess.run(["sh", "-ec", "\n".join(steps)], capture_output=True, text=True, timeout=scaled(60))
         assert r.returncode == 0 and r.stdout.endswith("hello, world\n"), (steps, r)
 
 
@@ -612,7 +613,7 @@ def test_a_run_folder_that_others_can_write_to_is_refused(tmp_path):
     assert r.returncode == 1 and run in r.stderr and "nobody else can write to" in r.stderr, r
     assert victim.read_text() == "precious\n"
     r = subprocess.run([os.path.join(BUILD, "moldau-broker"), "--set", "node.id=1", "--set", f"log.dirs={c.data}/broker",
-                        "--set", f"run.dir={run}"], capture_output=True, text=True, timeout=30)
+                        "--set", f"run.dir={run}"], capture_output=True, text=True, timeout=scaled(30))
     assert r.returncode == 1 and run in r.stderr and "nobody else can write to" in r.stderr, r
     os.remove(f"{run}/quorum.restarts")
     os.rmdir(run)

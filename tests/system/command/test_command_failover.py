@@ -8,6 +8,7 @@ import pytest
 
 from harness.cluster import BUILD, wait_for
 from harness.logins import command_options
+from harness.timing import scaled
 
 
 @pytest.fixture
@@ -73,7 +74,7 @@ def test_commands_that_start_without_a_leader_or_coordinator_wait_for_one(replic
     for process in running:
         assert "trying again" in process.stderr.readline()
     victim.start()
-    consumed, reset, producers = [process.communicate(timeout=120)[0] for process in running]
+    consumed, reset, producers = [process.communicate(timeout=scaled(120))[0] for process in running]
     assert [process.returncode for process in running] == [0, 0, 0]
     assert consumed == "x\n" and [p["new_offset"] for p in json.loads(reset)] == [1, 0]
     assert [p["partition"] for p in json.loads(producers)] == [0]
@@ -92,4 +93,4 @@ def test_a_consumer_leaves_a_frozen_leader_when_its_request_times_out(replicated
     leader.freeze()
     cluster.leader("t")
     cluster.moldau("produce", "t", stdin="after\n")
-    assert consumer.communicate(timeout=120)[0] == "after\n" and consumer.returncode == 0
+    assert consumer.communicate(timeout=scaled(120))[0] == "after\n" and consumer.returncode == 0

@@ -18,6 +18,7 @@ from harness import secured
 from harness.cluster import BUILD, Cluster
 from harness.command.records import dump, new_topic, read, value_of, write
 from harness.schema_registry import SCHEMAS, Registry, framed, guid_of
+from harness.timing import scaled
 
 PROTO3 = 'syntax = "proto3"; '
 ORDER = {"type": "record", "name": "Order", "fields": [{"name": "id", "type": "long"}, {"name": "n", "type": "int"}]}
@@ -234,7 +235,7 @@ def test_control_characters_are_escaped_on_a_terminal_only(cluster):
     def on_terminal(*options):
         ours, theirs = pty.openpty()
         command = [f"{BUILD}/moldau", "consume", topic, "-o", "beginning", "-e", "-b", cluster.bootstrap, *options]
-        subprocess.run(command, stdout=theirs, check=True, timeout=60)
+        subprocess.run(command, stdout=theirs, check=True, timeout=scaled(60))
         os.close(theirs)
         shown = b""
         with contextlib.suppress(OSError), open(ours, "rb", buffering=0) as terminal:

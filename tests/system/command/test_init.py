@@ -16,6 +16,7 @@ import pytest
 from harness.cluster import BUILD, children, free_port, preload, wait_for
 from harness.procs import metadata
 from harness.replicated import has_exited
+from harness.timing import scaled
 from harness.units import UNITS
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -41,7 +42,8 @@ class Sysv:
                         f"DAEMON_USER={self.me}\nLOG={self.dir}/log/moldau-{d}.log\nSTART_SECONDS=60\nSTOP_SECONDS=60\n")
 
     def do(self, which, verb):
-        r = subprocess.run(["sh", f"{INIT}/moldau-{which}.init", verb], capture_output=True, text=True, timeout=150,
+        r = subprocess.run(["sh", f"{INIT}/moldau-{which}.init", verb], capture_output=True, text=True,
+                           timeout=scaled(150),
                            env=dict(os.environ, DEFAULTS=f"{self.dir}/{which}.default"))
         return r.returncode, r.stdout + r.stderr
 
@@ -81,7 +83,7 @@ def test_a_start_that_waits_for_the_quorum_says_so(sysv):
                          env=dict(os.environ, DEFAULTS=f"{sysv.dir}/broker.default"))
     assert "waiting" in p.stdout.readline() and "no session with the quorum" in p.stdout.readline()
     assert sysv.do("quorum", "start")[0] == 0
-    assert "serves" in p.communicate(timeout=60)[0] and p.returncode == 0
+    assert "serves" in p.communicate(timeout=scaled(60))[0] and p.returncode == 0
 
 
 def test_a_daemon_that_is_killed_while_it_starts_is_started_again(sysv):
@@ -93,7 +95,7 @@ def test_a_daemon_that_is_killed_while_it_starts_is_started_again(sysv):
     with open(f"/proc/{keeper}/task/{keeper}/children") as f:
         os.kill(int(f.read()), signal.SIGKILL)
     assert sysv.do("quorum", "start")[0] == 0
-    assert "serves" in p.communicate(timeout=60)[0] and p.returncode == 0
+    assert "serves" in p.communicate(timeout=scaled(60))[0] and p.returncode == 0
     old = sysv.pid("broker")
     shutil.rmtree(f"{sysv.run}/broker")			# it fails, with the next death of a process of it
     os.kill(next(p for p, cmd in children(old).items() if "--role worker" in cmd), signal.SIGKILL)
@@ -293,12 +295,12 @@ def units(tmp_path):
 def test_systemd_units(units):
     files = [str(units / n) for n in (*UNITS, "moldau.target")]
     r = subprocess.run(["systemd-analyze", "verify", "--man=no", "--recursive-errors=no", *files], capture_output=True,
-                       text=True, timeout=60)
+                       text=True, timeout=scaled(60))
     ours = [x for x in (r.stdout + r.stderr).splitlines() if "moldau" in x and "User" not in x]
     assert r.returncode == 0 and not ours, r.stdout + r.stderr
     for f in files[:-1]:
         r = subprocess.run(["systemd-analyze", "security", "--offline=true", "--threshold=20", "--no-pager", f],
-                           capture_output=True, text=True, timeout=60)
+                           capture_output=True, text=True, timeout=scaled(60))
         last = [x for x in r.stdout.splitlines() if "Overall exposure level" in x]
         print(os.path.basename(f), *last)
         assert r.returncode == 0, r.stdout[-1500:] + r.stderr
@@ -334,7 +336,7 @@ def test_logrotate_file(tmp_path):
         config.write_text(re.sub(r"su moldau \w+", su, f.read()).replace("/var/", f"{tmp_path}/var/"))
     config.chmod(0o644)
     r = subprocess.run(["logrotate", "--debug", "--state", "/dev/null", config],
-                       capture_output=True, text=True, timeout=30)
+                       capture_output=True, text=True, timeout=scaled(30))
     assert r.returncode == 0 and "error:" not in r.stderr and "Handling 2 logs" in r.stderr, r.stderr
 
 
@@ -344,7 +346,8 @@ def test_an_install_below_a_folder_with_a_blank_in_its_name(tmp_path):
     other.write_text("of somebody else")
 
     def make(target):
-        r = subprocess.run(["make", "-s", "-C", BUILD, target, f"DESTDIR={root}"], capture_output=True, text=True, timeout=60)
+        r = subprocess.run(["make", "-s", "-C", BUILD, target, f"DESTDIR={root}"], capture_output=True, text=True,
+                           timeout=scaled(60))
         assert r.returncode == 0, r.stderr
         return {f for _, _, files in os.walk(root) for f in files}
 

@@ -16,6 +16,7 @@ from harness.control_plane import ControlPlane
 from harness.isolated import isolated
 from harness.manual import BLOCK, PAGES, TOP, Example, examples, run_in_one_shell, shell_blocks
 from harness.procs import Pair
+from harness.timing import scaled
 
 SERVER = "runs until it is stopped"
 # A script is faster than a reader, so it lets a new topic's replicas get in sync before it asks for the health.
@@ -73,7 +74,7 @@ def test_the_reference_has_every_metric_of_a_broker():
         pair.start()
         pair.moldau("topics", "create", "t")
         url = f"http://127.0.0.1:{pair.metrics_port}/metrics?names=msk&names=strimzi"
-        with urllib.request.urlopen(url, timeout=60) as response:
+        with urllib.request.urlopen(url, timeout=scaled(60)) as response:
             served = set(re.findall(r"^# TYPE (\S+)", response.read().decode(), re.MULTILINE))
     finally:
         pair.finish()

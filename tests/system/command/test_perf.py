@@ -7,6 +7,7 @@ import subprocess
 from harness.cluster import BUILD, wait_for
 from harness.logins import command_options
 from harness.secured import SecuredCluster
+from harness.timing import scaled
 
 SHORT = ["--seconds", "2", "--warmup", "0"]
 
@@ -27,7 +28,7 @@ def test_it_reads_back_what_it_sent_across_a_failover(replicated):
                      {broker.id for broker in cluster.serving()})
             assert perf.stderr.readline()
             perf.send_signal(signal.SIGINT)
-            output, errors = perf.communicate(timeout=60)
+            output, errors = perf.communicate(timeout=scaled(60))
         finally:
             perf.kill()
     assert perf.returncode == 0, errors

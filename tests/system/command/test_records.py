@@ -184,7 +184,7 @@ def test_consume_and_produce_copy_records_exactly(cluster):
         ],
         env={**os.environ, "MOLDAU_BOOTSTRAP": cluster.bootstrap},
         check=True,
-        timeout=60,
+        timeout=scaled(60),
     )
 
     def read(topic):

@@ -17,6 +17,7 @@ import pytest
 
 from harness.cluster import BUILD
 from harness.isolated import isolated, sh
+from harness.timing import scaled
 from harness.units import SOURCE, UNITS
 
 KILL_PROCESS, ERRNO, ALLOW = 0x80000000, 0x00050000, 0x7FFF0000
@@ -31,7 +32,8 @@ def system_calls(name):
     """The calls that a word of SystemCallFilter= stands for."""
     if name[0] != "@":
         return {name}
-    out = subprocess.check_output(["systemd-analyze", "syscall-filter", "--no-pager", name], text=True, timeout=30)
+    out = subprocess.check_output(["systemd-analyze", "syscall-filter", "--no-pager", name], text=True,
+                                  timeout=scaled(30))
     names = [line.strip() for line in out.splitlines()[1:]]
     return {call for n in names if n and n[0] != "#" for call in system_calls(n)}
 
@@ -89,7 +91,7 @@ def start(unit):
 
 def moldau(*args, **more):
     return subprocess.check_output(
-        [f"{BUILD}/moldau", *args, "--bootstrap", "127.0.0.1:9092"], text=True, timeout=60, **more
+        [f"{BUILD}/moldau", *args, "--bootstrap", "127.0.0.1:9092"], text=True, timeout=scaled(60), **more
     )
 
 
@@ -134,7 +136,8 @@ def test_a_unit_keeps_data_wherever_it_is_and_never_gives_up(unit):
     assert not directives(unit, "ExecStartPre"), "RestartPreventExitStatus= does not apply to it"
     assert "2" in directives(unit, "RestartPreventExitStatus")[0].split()
     assert (
-        subprocess.run([*command_of(unit), "--no-such-option"], capture_output=True, timeout=30, check=False).returncode
+        subprocess.run([*command_of(unit), "--no-such-option"], capture_output=True,
+                       timeout=scaled(30), check=False).returncode
         == 2
     )
 
@@ -156,7 +159,7 @@ def test_a_restriction_that_was_added_to_a_unit_is_named():
                 env=dict(os.environ, INVOCATION_ID="1"),
                 capture_output=True,
                 text=True,
-                timeout=30,
+                timeout=scaled(30),
                 check=False,
             )
             assert r.returncode == 1 and hint in r.stderr and not os.path.exists(path), r.stderr

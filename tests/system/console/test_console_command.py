@@ -18,6 +18,7 @@ from harness.isolated import isolated
 from harness.logins import command_options
 from harness.manual import TOP, shell_blocks
 from harness.replicated import ReplicatedCluster, has_exited
+from harness.timing import scaled
 
 DEFAULT_PORT = 9081
 
@@ -95,5 +96,5 @@ def test_the_console_of_one_cluster_in_the_browser():
 def test_a_cluster_that_cannot_be_reached_is_reported_at_once():
     os.mkdir("run")
     result = subprocess.run([f"{BUILD}/moldau", "console", "--bootstrap", "127.0.0.1:9092"], capture_output=True,
-                            text=True, env={**os.environ, "XDG_RUNTIME_DIR": "run"}, timeout=60, check=False)
+                            text=True, env={**os.environ, "XDG_RUNTIME_DIR": "run"}, timeout=scaled(60), check=False)
     assert (result.returncode, result.stdout, os.listdir("run")) == (3, "", []) and "refused" in result.stderr

@@ -17,6 +17,7 @@ from harness.groups import commit
 from harness.isolated import isolated
 from harness.kafka_schema import Connection
 from harness.streams_member import Member
+from harness.timing import scaled
 
 START_MS = 1_790_000_000_000
 GROUP = "../<b>g</b>?&#%"
@@ -24,7 +25,8 @@ PAGE = Path(__file__).parents[3] / "src/control/console/page"
 
 
 def test_the_page_passes_the_type_check():
-    checked = subprocess.run(["/usr/bin/tsc", "-p", PAGE], capture_output=True, text=True, timeout=240, check=False)
+    checked = subprocess.run(["/usr/bin/tsc", "-p", PAGE], capture_output=True, text=True,
+                             timeout=scaled(240), check=False)
     assert checked.returncode == 0, checked.stdout
 
 

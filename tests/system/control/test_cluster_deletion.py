@@ -7,6 +7,7 @@ import subprocess
 from harness.cluster import BUILD
 from harness.control_plane import ControlPlane
 from harness.isolated import isolated
+from harness.timing import scaled
 
 DELETE = '"$MOLDAU" clusters delete demo'
 
@@ -18,7 +19,7 @@ def run_on_terminal(plane, command, typed):
         screen.write(typed)
         done = subprocess.run(["setsid", "--wait", "--ctty", "bash", "-c", f"{command}; exit $?"],
                               env=os.environ | plane.env | {"MOLDAU": f"{BUILD}/moldau"},
-                              stdin=device, stdout=device, stderr=device, timeout=150, check=False)
+                              stdin=device, stdout=device, stderr=device, timeout=scaled(150), check=False)
         device.write(b"\0")
         shown = b""
         while not shown.endswith(b"\0"):

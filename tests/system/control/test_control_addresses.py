@@ -11,6 +11,7 @@ from harness.cluster import BUILD, wait_for
 from harness.control_plane import ControlPlane, create_request, refusal
 from harness.isolated import isolated
 from harness.kafka_schema import Connection
+from harness.timing import scaled
 
 
 def configure(plane, name, value):
@@ -44,7 +45,7 @@ def test_brokers_advertise_custom_names_until_the_configuration_drops_them():
 
 
 def readiness(address):
-    connection = http.client.HTTPConnection(address.split(":")[0], 9404, timeout=30)
+    connection = http.client.HTTPConnection(address.split(":")[0], 9404, timeout=scaled(30))
     try:
         connection.request("GET", "/ready")
         return connection.getresponse().status

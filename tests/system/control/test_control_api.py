@@ -13,6 +13,7 @@ from harness.cluster import BUILD, children, open_files, wait_for
 from harness.control.signing import send, sign
 from harness.control_plane import PLAINTEXT, PORT, ControlPlane, ManagedCluster, create_request, is_running, refusal
 from harness.isolated import isolated, sh
+from harness.timing import scaled
 
 WIRE_REQUEST = {
     "clusterName": "demo", "kafkaVersion": "3.6.0", "numberOfBrokerNodes": 2,
@@ -198,7 +199,7 @@ def test_clusters_are_described_listed_tagged_and_deleted():
 def test_off_loopback_the_api_needs_tls_and_the_command_verifies_it():
     for address in ("0.0.0.0:9080", ":9080", "[::]:9080"):
         r = subprocess.run([f"{BUILD}/moldau-control", "--data-dir", "none", "--listen", address], capture_output=True,
-                           text=True, timeout=30, check=False)
+                           text=True, timeout=scaled(30), check=False)
         assert r.returncode == 2 and "needs TLS" in r.stderr and not os.path.exists("none")
     sh("ip address add 192.0.2.1/32 dev lo", "ip address add 192.0.2.2/32 dev lo",
        f"{BUILD}/moldau quorum certs pki node api 192.0.2.1")

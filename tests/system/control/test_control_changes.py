@@ -14,6 +14,7 @@ from harness.cluster import BUILD, children, wait_for
 from harness.control.operations import begin, configure, describe, finish, restarted, update
 from harness.control_plane import ControlPlane
 from harness.isolated import isolated
+from harness.timing import scaled
 
 DAY_MS = 86_400_000
 YEAR_MS = str(365 * DAY_MS)
@@ -29,7 +30,7 @@ def write_old_records(cluster, topic):
 
 def count_records(cluster, topic):
     with contextlib.closing(Consumer({"bootstrap.servers": cluster.bootstrap(), "group.id": "count"})) as consumer:
-        marks = [consumer.get_watermark_offsets(TopicPartition(topic, p), timeout=60) for p in range(3)]
+        marks = [consumer.get_watermark_offsets(TopicPartition(topic, p), timeout=scaled(60)) for p in range(3)]
     return sum(high - low for low, high in marks)
 
 

@@ -19,6 +19,7 @@ from harness.control_plane import PORT, ControlPlane, ManagedCluster, create_req
 from harness.isolated import isolated, sh
 from harness.kafka_schema import Connection
 from harness.secured import round_trip
+from harness.timing import scaled
 
 TWO_ZONES = {"InstanceType": "kafka.m5.large", "ClientSubnets": ["a", "b"]}
 
@@ -30,7 +31,7 @@ def advertised(address):
 
 def download_ca(*options):
     return subprocess.run(["curl", "-fsS", *options, f"http://127.0.0.1:{PORT}/moldau/v1/ca.pem"],
-                          capture_output=True, text=True, timeout=60, check=False)
+                          capture_output=True, text=True, timeout=scaled(60), check=False)
 
 
 @isolated
@@ -40,7 +41,7 @@ def test_clients_on_the_host_and_in_other_containers_use_a_cluster_through_its_l
         assert refusal(plane.client(aws_secret_access_key="wrong").list_clusters)[:2] == (403, "SignatureDoesNotMatch")
         assert "served to other machines without TLS" in Path("log").read_text()
         assert plane.client(endpoint_url=f"http://{ADDRESS}:{PORT}").list_clusters()["ClusterInfoList"] == []
-        assert b"<html" in urllib.request.urlopen(f"http://{ADDRESS}:{PORT}/", timeout=60).read()
+        assert b"<html" in urllib.request.urlopen(f"http://{ADDRESS}:{PORT}/", timeout=scaled(60)).read()
         assert "403" in download_ca().stderr
         signed = download_ca("--aws-sigv4", "aws:amz:us-east-1:kafka", "--user", "test:test")
         assert signed.stdout == Path("data/ca.pem").read_text()
@@ -132,7 +133,7 @@ def test_one_broker_is_a_cluster_and_one_that_cannot_start_says_why():
     sh("mount -t tmpfs -o size=64m shm /dev/shm")
     with ControlPlane() as plane:
         def moldau(*arguments, **variables):
-            return subprocess.run([f"{BUILD}/moldau", *arguments], capture_output=True, text=True, timeout=120,
+            return subprocess.run([f"{BUILD}/moldau", *arguments], capture_output=True, text=True, timeout=scaled(120),
                                   env={"MOLDAU_ENV_FILE": str(plane.env_file), **variables}, check=False)
 
         assert moldau("console").stdout.startswith(plane.url)
@@ -160,7 +161,7 @@ def test_the_host_and_ports_are_named_after_each_start():
 
     def advertise(*arguments):
         return subprocess.run(container.inside(str(IMAGE / "advertise"), *map(str, arguments)), capture_output=True,
-                              timeout=60, check=False).returncode
+                              timeout=scaled(60), check=False).returncode
 
     def map_and_advertise():
         ports = [map_port(port, 0) for port in (9100, 9101, 9102)]
@@ -253,7 +254,7 @@ def test_wrong_options_are_refused_before_anything_is_made():
           for ports in ("", "1", "1,", ",1", "1,1", "1,2,3", "1,2,", "0,1", "1,65536", "1, 2")),
         *((control, key, "MOLDAU_ACCESS_KEY") for key in keys),
     ]:
-        r = subprocess.run(command, env={"MOLDAU_ACCESS_KEY": key}, capture_output=True, text=True, timeout=60,
+        r = subprocess.run(command, env={"MOLDAU_ACCESS_KEY": key}, capture_output=True, text=True, timeout=scaled(60),
                            check=False)
         assert r.returncode == 2 and text in r.stderr and "hunter2" not in r.stderr, (command, key, r.stderr)
     assert not os.path.exists("data")

@@ -12,6 +12,7 @@ from harness.console import Page
 from harness.control_plane import OFFLINE_AWS, ControlPlane, create_request, refusal
 from harness.isolated import isolated
 from harness.manual import examples
+from harness.timing import scaled
 
 DENIED = (403, "AccessDeniedException", None)
 
@@ -145,7 +146,7 @@ def test_the_manual_works_when_it_is_followed_literally():
     """
     os.symlink(os.path.abspath(BUILD), "build")
     with ControlPlane(dev=True) as plane:
-        r = subprocess.run(["bash", "-e", "-c", commands + checks], capture_output=True, text=True, timeout=500,
+        r = subprocess.run(["bash", "-e", "-c", commands + checks], capture_output=True, text=True, timeout=scaled(500),
                            env={**OFFLINE_AWS, "PATH": "/usr/bin:/bin", "HOME": os.getcwd()}, check=False)
         assert r.returncode == 0, r.stderr
         for example in blocks:
@@ -158,7 +159,8 @@ def test_the_manual_works_when_it_is_followed_literally():
         described = json.loads(Path("described.json").read_text())
         assert described["moldau"]["caCertificate"] == Path("data/ca.pem").read_text()
 
-        metrics = http.client.HTTPConnection(described["bootstrapBrokerStringSaslIam"].split(":")[0], 9404, timeout=30)
+        metrics = http.client.HTTPConnection(described["bootstrapBrokerStringSaslIam"].split(":")[0], 9404,
+                                             timeout=scaled(30))
         metrics.request("GET", "/metrics")
         assert metrics.getresponse().status == 403
         page, since = Page(), int(time.time() * 1000)

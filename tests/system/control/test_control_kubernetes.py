@@ -16,6 +16,7 @@ from pathlib import Path
 from harness.cluster import BUILD, wait_for
 from harness.control_plane import ControlPlane, ManagedCluster, create_request, refusal
 from harness.isolated import isolated
+from harness.timing import scaled
 from harness.x509 import LOOPBACK, make_certificate
 
 OPTIONS = ["--launcher", "kubernetes", "--kubeconfig", "kubeconfig", "--kubernetes-image", "moldau"]
@@ -162,7 +163,7 @@ def test_watches_resume_and_requests_are_retried_until_one_is_refused_for_good()
         request["BrokerNodeGroupInfo"]["ConnectivityInfo"] = {"PublicAccess": {"Type": "SERVICE_PROVIDED_EIPS"}}
         assert refusal(plane.msk.create_cluster, **request) == (400, "BadRequestException", "type")
     local = subprocess.run([f"{BUILD}/moldau-control", "--data-dir", plane.dir], capture_output=True, text=True,
-                           timeout=60, check=False)
+                           timeout=scaled(60), check=False)
     assert local.returncode == 1 and "kubernetes streams/moldau" in local.stderr
 
 
@@ -191,7 +192,7 @@ def test_a_key_selects_its_storage_class_and_the_charts_secrets_are_created_once
     def create_secrets():
         request = {"api": {"metadata": {"name": "api"}, "hosts": ["msk.test"]}}
         return subprocess.run([f"{BUILD}/moldau-control", "--kubeconfig", "kubeconfig", "--kubernetes-create-secrets",
-                               json.dumps(request)], capture_output=True, text=True, timeout=60, check=False)
+                               json.dumps(request)], capture_output=True, text=True, timeout=scaled(60), check=False)
 
     api = ApiServer()
     assert create_secrets().stdout == "Secret api is created\n"
@@ -213,7 +214,7 @@ def test_a_key_selects_its_storage_class_and_the_charts_secrets_are_created_once
 def test_the_charts_job_deletes_a_claim_of_the_store_only_as_it_was_seen():
     def reset(*targets):
         return subprocess.run([f"{BUILD}/moldau-control", "--kubeconfig", "kubeconfig", "--kubernetes-reset-store",
-                               json.dumps(targets)], capture_output=True, text=True, timeout=60, check=False)
+                               json.dumps(targets)], capture_output=True, text=True, timeout=scaled(60), check=False)
 
     api = ApiServer()
     claim = {"kind": "PersistentVolumeClaim", "name": "data-m-store-0", "preconditions": {"resourceVersion": "7"}}
@@ -258,5 +259,5 @@ def test_wrong_settings_are_named():
         ([*OPTIONS, "--kubernetes-volume-expansion", "cold"], "online or offline"),
     ):
         r = subprocess.run([f"{BUILD}/moldau-control", "-n", "--data-dir", "unused", *options], capture_output=True,
-                           text=True, timeout=60, check=False)
+                           text=True, timeout=scaled(60), check=False)
         assert r.returncode == 2 and text in r.stderr, (options, r.stderr)

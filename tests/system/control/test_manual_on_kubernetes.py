@@ -11,6 +11,7 @@ from harness.cluster import BUILD
 from harness.control_plane import ControlPlane
 from harness.isolated import isolated
 from harness.manual import TOP, examples, run_in_one_shell
+from harness.timing import scaled
 
 LABEL = "run by tests/system/control/test_manual_on_kubernetes.py"
 EXEC = "kubectl -n moldau exec -i deployment/moldau-control --"
@@ -31,7 +32,7 @@ def read_examples():
 def test_the_cluster_is_secured_and_has_backups_and_metrics():
     def as_application(*arguments):
         return subprocess.run([f"{BUILD}/moldau", *arguments, "--command-config", "billing.properties"],
-                              input="hello\n", capture_output=True, text=True, timeout=120, check=False)
+                              input="hello\n", capture_output=True, text=True, timeout=scaled(120), check=False)
 
     subprocess.run([f"{BUILD}/moldau", "quorum", "certs", "pki", "node", "api", "localhost"], check=True)
     with ControlPlane("--tls-certificate", "pki/api.pem", "--tls-key", "pki/api.key",
@@ -46,5 +47,5 @@ def test_the_cluster_is_secured_and_has_backups_and_metrics():
         assert "AUTHORIZATION_FAILED" in as_application("users", "set", "guest").stderr
 
         broker = re.search(r"bootstrap.servers=([\d.]+)", Path("billing.properties").read_text())[1]
-        with urllib.request.urlopen(f"http://{broker}:11001/metrics?names=moldau", timeout=60) as response:
+        with urllib.request.urlopen(f"http://{broker}:11001/metrics?names=moldau", timeout=scaled(60)) as response:
             assert b"\nmoldau_quorum_lease " in response.read()

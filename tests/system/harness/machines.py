@@ -20,6 +20,7 @@ import confluent_kafka
 from harness.cluster import BUILD, wait_for
 from harness.isolated import sh
 from harness.replicated import FATAL_LOG_TEXT
+from harness.timing import scaled
 
 TOP = Path(__file__).resolve().parents[3]
 BUNDLE = f"moldau-0-linux-{platform.machine()}.tar.gz"
@@ -117,7 +118,8 @@ class Machine:
         self.process = None
 
     def run(self, command, check=True, **options):
-        result = subprocess.run(["ssh", f"root@{self.name}", command], capture_output=True, text=True, timeout=200,
+        result = subprocess.run(["ssh", f"root@{self.name}", command], capture_output=True, text=True,
+                                timeout=scaled(200),
                                 check=False, **options)
         assert not check or result.returncode == 0, f"{command}: {result.stdout}{result.stderr}{self.world.logs()}"
         return result
@@ -190,7 +192,7 @@ class World:
 
 
 def moldau(*arguments, check=True, stdin=None):
-    result = subprocess.run(["moldau", *arguments], input=stdin, capture_output=True, text=True, timeout=400,
+    result = subprocess.run(["moldau", *arguments], input=stdin, capture_output=True, text=True, timeout=scaled(400),
                             check=False)
     assert not check or result.returncode == 0, f"{arguments}: {result.stdout}{result.stderr}"
     return result
@@ -223,7 +225,7 @@ def playbook(hosts, name, *variables, succeeds=True, is_check=False):
     options += ["--check"] if is_check else []
     result = subprocess.run(["ansible-playbook", "-i", "inventory.ini", TOP / "examples/ansible" / name, *options],
                             env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                            stderr=subprocess.STDOUT, text=True, timeout=400, check=False)
+                            stderr=subprocess.STDOUT, text=True, timeout=scaled(400), check=False)
     assert (result.returncode == 0) == succeeds, result.stdout
     return result.stdout
 

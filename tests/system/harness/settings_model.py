@@ -7,6 +7,7 @@ import time
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 from harness.cluster import wait_for
+from harness.timing import scaled
 
 DAY_MS = 86_400_000
 MS, HOURS, OPEN = "log.retention.ms", "log.retention.hours", "allow.everyone.if.no.acl.found"
@@ -86,7 +87,7 @@ class SettingsModel:
         with contextlib.closing(Consumer({**self.client, "group.id": "aged"})) as consumer:
             def is_kept(partition):
                 with contextlib.suppress(KafkaException):  # its leader is moving
-                    low, high = consumer.get_watermark_offsets(TopicPartition(topic, partition), timeout=60)
+                    low, high = consumer.get_watermark_offsets(TopicPartition(topic, partition), timeout=scaled(60))
                     return low == 0 if high else None
                 return None
             wait_for(f"a retention of {self.expected_days()} days",

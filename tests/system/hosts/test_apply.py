@@ -11,6 +11,7 @@ from harness.cluster import wait_for
 from harness.isolated import isolated_with_users, sh
 from harness.machines import PATIENT, Application, World, moldau, playbook, wait_healthy
 from harness.tiered import s3_mock
+from harness.timing import scaled
 
 MONTH = f"log.retention.ms={30 * 86400 * 1000}"
 MECHANISMS = "listener.name.clients.sasl.enabled.mechanisms"
@@ -282,7 +283,7 @@ def test_the_checks_leave_a_new_cluster_ready_for_a_restore():
 
 def as_colleague(*arguments):
     return subprocess.run(["moldau", *arguments], env={**os.environ, "MOLDAU_PROFILES": os.path.abspath("hers.json")},
-                          capture_output=True, text=True, timeout=200, check=False)
+                          capture_output=True, text=True, timeout=scaled(200), check=False)
 
 
 @isolated_with_users

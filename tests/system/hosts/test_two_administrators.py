@@ -13,6 +13,7 @@ from pathlib import Path
 
 from harness.isolated import isolated_with_users
 from harness.machines import PATIENT, Application, World, can_log_in, can_write_to_quorum, moldau, wait_healthy
+from harness.timing import scaled
 
 RETENTION_MS = 10 ** 12
 # A broker takes each of these. The application's small batches still pass the first.
@@ -125,7 +126,7 @@ class Run:
         if self.random.random() < 0.5:
             Path("runs-last-call").touch()
         result = subprocess.run(["moldau", "hosts", *arguments, "--ssh", "./failing-ssh root@%h"],
-                                start_new_session=True, timeout=400, check=False)
+                                start_new_session=True, timeout=scaled(400), check=False)
         assert result.returncode == -signal.SIGKILL
 
     def renew(self, directory):

@@ -22,6 +22,7 @@ from harness.isolated import isolated
 from harness.logins import command_options, command_variables
 from harness.sharewire import ACCEPT, RENEW, Member, configure
 from harness.tiered.tiered_cluster import TieredCluster
+from harness.timing import scaled
 
 MANUAL = Path(__file__).resolve().parents[3] / "docs/recovery/troubleshooting.md"
 TIMEOUT_S = 180
@@ -137,7 +138,7 @@ def test_a_finding_follows_its_coordinator_and_shows_only_what_the_user_may_desc
             def is_shown():
                 time.sleep(0.3)
                 output = "".join(subprocess.run([f"{BUILD}/moldau", *words, *options[:-1], tmp_path / "guest"],
-                                                capture_output=True, text=True, timeout=120, check=False).stdout
+                                                capture_output=True, text=True, timeout=scaled(120), check=False).stdout
                                  for words in (["health"], ["groups", "describe", "ledger"]))
                 assert not [word for word in hidden if word in output], output
                 return shown in output

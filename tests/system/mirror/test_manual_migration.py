@@ -6,6 +6,7 @@ import subprocess
 from harness.cluster import BUILD
 from harness.manual import examples
 from harness.procs import Pair
+from harness.timing import scaled
 
 
 def test_the_manual_moves_a_topic_and_its_group(tmp_path):
@@ -19,7 +20,7 @@ def test_the_manual_moves_a_topic_and_its_group(tmp_path):
         target.start()
         source.moldau("topics", "create", "orders")
         subprocess.run([f"{BUILD}/moldau", "produce", "orders", "--bootstrap", f"127.0.0.1:{source.port}"],
-                       input="".join(f"{number}\n" for number in range(100)), text=True, timeout=60, check=True)
+                       input="".join(f"{number}\n" for number in range(100)), text=True, timeout=scaled(60), check=True)
         source.moldau("consume", "orders", "--group", "billing", "--from-beginning", "--count", "60")
         (tmp_path / "source.properties").write_text(f"bootstrap.servers=127.0.0.1:{source.port}\n")
 

@@ -10,6 +10,7 @@ from harness.manual import examples
 from harness.quorum_restore import SETTINGS, wait_for_records
 from harness.quorums import Load, Node, Quorum
 from harness.records import numbered, send
+from harness.timing import scaled
 
 EXAMPLES = examples("recovery/lost-quorum.md", "run by tests/system/quorum/test_metadata_copy.py")
 COPY, PUT_BACK = (example.script for example in EXAMPLES)
@@ -18,7 +19,7 @@ COPY, PUT_BACK = (example.script for example in EXAMPLES)
 def run(script, node, directory):
     environment = {**(node.env or os.environ), "PATH": f"{BUILD}:/usr/bin:/bin", "MOLDAU_QUORUM": node.address}
     done = subprocess.run(["bash", "-e", "-c", script], cwd=directory, env=environment, capture_output=True, text=True,
-                          timeout=120, check=False)
+                          timeout=scaled(120), check=False)
     assert done.returncode == 0, done.stderr
     return done.stdout
 

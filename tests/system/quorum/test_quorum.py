@@ -442,7 +442,7 @@ def test_metrics(quorum):
     port = free_port()
     quorum.start("--metrics", f"127.0.0.1:{port}")
     quorum.q("create", "/m", "x")
-    text = urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=10).read().decode()
+    text = urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=scaled(10)).read().decode()
     assert "moldau_quorum_leader 1\n" in text and "moldau_quorum_nodes 2\n" in text
 
 
@@ -467,7 +467,8 @@ def test_settings_are_checked():
                            (["--listen", "127.0.0.1:1", "--metrics", ":99999"], "metrics wants HOST:PORT"),
                            (["--listen", "127.0.0.1:1", "--tls-certificate", "/no", "--tls-key", "/no", "--tls-ca", "/no"],
                             "the certificate /no cannot be used: No such file")):
-        r = subprocess.run([QUORUM, "-n", "--data-dir", "/no", *options], capture_output=True, text=True, timeout=10)
+        r = subprocess.run([QUORUM, "-n", "--data-dir", "/no", *options], capture_output=True, text=True,
+                           timeout=scaled(10))
         assert r.returncode == 2 and words in r.stderr, r.stderr
 
 
@@ -478,7 +479,7 @@ def test_a_node_that_others_cannot_reach_is_told():
                              (["--join", "127.0.0.1:3", "--peer-address", "0.0.0.0:2"], 2), ([], 0),
                              (["--voters", "1@0.0.0.0:2,2@127.0.0.1:3"], 2), (["--voters", "1@127.0.0.1:2,2@127.0.0.1:3"], 0)):
             r = subprocess.run([QUORUM, "-n", "--node-id", "1", "--data-dir", "/no", "--listen", "127.0.0.1:1", "--peer-listen", everywhere,
-                                "--allow-plaintext", "true", *more], capture_output=True, text=True, timeout=10)
+                                "--allow-plaintext", "true", *more], capture_output=True, text=True, timeout=scaled(10))
             assert r.returncode == status and ("cannot reach this one at" in r.stderr) == (status == 2), (more, r.stderr)
 
 
@@ -487,14 +488,14 @@ def test_a_port_that_cannot_be_had_says_why(tmp_path):
         taken = f"127.0.0.1:{busy.getsockname()[1]}"
         for options in (["--metrics", taken], ["--zookeeper-listen", f"127.0.0.1:{free_port()}", "--zookeeper-admin", taken]):
             r = subprocess.run([QUORUM, "--data-dir", tmp_path / "data", "--listen", f"127.0.0.1:{free_port()}", *options],
-                               capture_output=True, text=True, timeout=20)
+                               capture_output=True, text=True, timeout=scaled(20))
             assert r.returncode == 1 and f"{taken} is in use by another program" in r.stderr, r.stderr
 
 
 def test_a_folder_is_one_process_s(quorum):
     quorum.q("create", "/mine", "x")
     r = subprocess.run([QUORUM, "--node-id", "1", "--data-dir", quorum.dir + "/data", "--listen", f"127.0.0.1:{free_port()}"],
-                       capture_output=True, text=True, timeout=20)
+                       capture_output=True, text=True, timeout=scaled(20))
     assert r.returncode == 1 and "another process uses this data folder" in r.stderr, r.stderr
     quorum.kill()
     quorum.start()

@@ -158,7 +158,8 @@ def test_topics_change_while_the_node_of_the_broker_is_removed():
         at = ",".join("127.0.0.1:" + x for x in f.read().split()[:3])
 
     def quorum(*args):
-        r = subprocess.run([MOLDAU, "quorum", *args, "--quorum", at], capture_output=True, text=True, timeout=60)
+        r = subprocess.run([MOLDAU, "quorum", *args, "--quorum", at], capture_output=True, text=True,
+                           timeout=scaled(60))
         assert r.returncode == 0, r
         return r.stdout
 

@@ -8,6 +8,7 @@ from kazoo.client import KazooClient
 
 from harness.cluster import BUILD, free_port
 from harness.procs import Pair
+from harness.timing import scaled
 from harness.x509 import LOOPBACK, make_certificate
 
 QUORUM = os.path.abspath(f"{BUILD}/moldau-quorum")
@@ -80,7 +81,7 @@ def test_a_key_that_cannot_be_decrypted(pki, tmp_path, password_line, reason):
         [*zoo_command(pki, tmp_path, free_port(), password_line), "-n"],
         capture_output=True,
         text=True,
-        timeout=30,
+        timeout=scaled(30),
         check=False,
     )
     assert r.returncode == 1 and "is encrypted" in r.stderr and reason in r.stderr, r.stderr

@@ -10,6 +10,7 @@ import time
 import pytest
 
 from harness.cluster import BUILD, Cluster, children, wait_for
+from harness.timing import scaled
 
 ROUNDS = 3
 
@@ -55,7 +56,7 @@ def leader_pid(cluster):
     """The leader's process: the node of the quorum that listens where a leader answers."""
     at = quorum_addresses(cluster)
     r = subprocess.run([os.path.join(BUILD, "moldau"), "quorum", "status", "--output", "json", "--timeout", "2",
-                        "--quorum", ",".join(at)], capture_output=True, text=True, timeout=30)
+                        "--quorum", ",".join(at)], capture_output=True, text=True, timeout=scaled(30))
     for s in json.loads(r.stdout or "[]"):
         if s.get("state") == "leader":
             for pid, cmd in children(cluster.proc.pid).items():

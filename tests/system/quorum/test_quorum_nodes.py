@@ -16,6 +16,7 @@ import pytest
 from harness import zkwire
 from harness.cluster import BUILD, Late, free_port, preload, wait_for
 from harness.quorums import ADD, QTOOL, REMOVE, SNAPSHOT, TRANSFER, Load, Quorum, pack
+from harness.timing import scaled
 
 
 def peers(pid):
@@ -446,7 +447,7 @@ def with_admin_commands():
     port, admin = free_port(), free_port()
 
     def command(name):
-        with urllib.request.urlopen(f"http://127.0.0.1:{admin}/commands/{name}", timeout=10) as r:
+        with urllib.request.urlopen(f"http://127.0.0.1:{admin}/commands/{name}", timeout=scaled(10)) as r:
             return json.load(r)
     return ["--zookeeper-listen", f"127.0.0.1:{port}", "--zookeeper-admin", f"127.0.0.1:{admin}"], port, command
 
@@ -642,7 +643,7 @@ def test_a_node_that_goes_on_alone_has_it_on_its_disk_first():
     if p:
         wait_for("its call is refused", lambda: not calling(b.peer))
         os.unlink(a.dir + "-slow")
-        assert "is the only member" in p.communicate(timeout=60)[0] and p.returncode == 0
+        assert "is the only member" in p.communicate(timeout=scaled(60))[0] and p.returncode == 0
         a.start()
         q.leader(among=[a])
     q.finish()
@@ -736,7 +737,7 @@ def test_strangers_on_the_peer_port_change_nothing():
         data = b"".join(struct.pack(">I", len(f)) + f for f in frames)
         if r.random() < .1:
             data = struct.pack(">I", 2**31 - 1) + data
-        with socket.create_connection(("127.0.0.1", r.choice(list(q.nodes.values())).peer), timeout=10) as c:
+        with socket.create_connection(("127.0.0.1", r.choice(list(q.nodes.values())).peer), timeout=scaled(10)) as c:
             try:
                 c.sendall(data)
                 while c.recv(65536):

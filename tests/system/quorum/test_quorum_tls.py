@@ -16,6 +16,7 @@ from harness import health
 from harness.cluster import BUILD, wait_for
 from harness.procs import Pair, metadata
 from harness.quorums import Load, Node, Quorum
+from harness.timing import scaled
 from harness.x509 import strict_context
 
 MOLDAU = os.path.join(BUILD, "moldau")
@@ -112,7 +113,7 @@ def test_three_nodes_with_mutual_tls(authority):
         copy = os.path.join(q.dir, "copy")
         done = subprocess.run([os.path.join(BUILD, "moldau"), "backup", "metadata", copy, "--quorum", q.nodes[1].address,
                                "--tls-certificate", certificate, "--tls-key", key, "--tls-ca", ca],
-                              capture_output=True, text=True, timeout=60, check=False)
+                              capture_output=True, text=True, timeout=scaled(60), check=False)
         assert (done.returncode, os.path.exists(copy), "may only read" in done.stderr) == (status, not status, status)
     assert "/users" not in moldau(q, reader, "ls", "/")[1] and "/users" in moldau(q, operator, "ls", "/")[1]
     assert 'msg="a client may only read' in q.nodes[1].text() and "CN=someone" in "".join(x.text() for x in q.nodes.values())

@@ -14,6 +14,7 @@ import urllib.request
 import pytest
 
 from harness.cluster import BUILD, free_port, wait_for
+from harness.timing import scaled
 from harness.x509 import make_certificate
 from harness.zookeeper import KazooClient, Server
 
@@ -83,7 +84,7 @@ def test_kazoo_recipes(server):
     a, b = server.client(), server.client()
     lock_a, lock_b = a.Lock("/lock", "a"), b.Lock("/lock", "b")
     order = []
-    assert lock_a.acquire(timeout=10)
+    assert lock_a.acquire(timeout=scaled(10))
 
     def second():
         with lock_b:
@@ -326,7 +327,7 @@ def test_no_line_of_a_zoo_cfg_is_ignored_in_silence(tmp_path):
         z.stop()
         z.close()
         p.terminate()
-    assert "forceSync" in p.communicate(timeout=20)[1] and p.returncode == 0
+    assert "forceSync" in p.communicate(timeout=scaled(20))[1] and p.returncode == 0
     assert (tmp_path / "fast/moldau/meta").exists()
 
 
@@ -431,7 +432,7 @@ def test_admin_commands():
     z.exists("/e\"x", watch=lambda e: None)
 
     def get(name):
-        with urllib.request.urlopen(f"http://127.0.0.1:{port}/commands/{name}", timeout=10) as r:
+        with urllib.request.urlopen(f"http://127.0.0.1:{port}/commands/{name}", timeout=scaled(10)) as r:
             return json.load(r)
     sid = str(z.client_id[0])
     assert get("ruok") == {"command": "ruok", "error": None}
@@ -444,14 +445,14 @@ def test_admin_commands():
     assert get("stats")["connections"][0]["session_id"] == z.client_id[0] and get("srvr")["node_count"] == 6
     for name in ("crst", "srst", "dirs", "envi", "gtmk", "hash", "leader", "observers", "voting_view", "zabstate", "sysp", "orst"):
         assert get(name)["error"] is None, name
-    with urllib.request.urlopen(f"http://127.0.0.1:{port}/commands", timeout=10) as r:
+    with urllib.request.urlopen(f"http://127.0.0.1:{port}/commands", timeout=scaled(10)) as r:
         assert b"/commands/ruok" in r.read()
     assert get("lsnp")["timestamp"] == -1
     s.snapshot()
     assert int(get("lsnp")["zxid"], 16) == z.last_zxid and abs(get("lsnp")["timestamp"] - time.time()) < 600
     for bad in ("commands/nosuch", "other", "commands/snapshot"):
         with pytest.raises(urllib.error.HTTPError) as e:
-            urllib.request.urlopen(f"http://127.0.0.1:{port}/{bad}", timeout=10)
+            urllib.request.urlopen(f"http://127.0.0.1:{port}/{bad}", timeout=scaled(10))
         assert e.value.code == 404
     assert "see Backup" in json.load(e.value)["error"]
     s.finish()

@@ -18,6 +18,7 @@ import pytest
 from harness import zkwire
 from harness.cluster import BUILD, free_port, wait_for
 from harness.quorums import Node
+from harness.timing import scaled
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "../../golden/zk"), os.path.join(HERE, "../../interop")]
@@ -220,7 +221,7 @@ def differences(a, b):
 
 def do_import(folder, data, *more, node=0):
     return subprocess.run([QUORUM, "--node-id", str(node), "--data-dir", data, "--listen", f"127.0.0.1:{free_port()}",
-                           "--import-zookeeper", folder, *more], capture_output=True, text=True, timeout=60)
+                           "--import-zookeeper", folder, *more], capture_output=True, text=True, timeout=scaled(60))
 
 
 class Ours(Node):
@@ -452,7 +453,7 @@ def test_an_ensemble_moves(killed, folder):
     for i in (2, 3):
         assert procs[i].poll() is None
     r = subprocess.run([QUORUM, "--zookeeper-config", f"{folder}/zoo1.cfg", "--import-zookeeper", f"{folder}/data1"],
-                       capture_output=True, text=True, timeout=30)
+                       capture_output=True, text=True, timeout=scaled(30))
     said(r, "ZooKeeper's own: the same")
     start(1)
     for i, (port, _) in ports.items():
@@ -544,19 +545,21 @@ def test_what_is_refused(killed, copy, folder):
     with open(cfg, "w") as f:
         f.write(f"dataDir={copy}\nclientPort={free_port()}\nadmin.enableServer=false\n")
     # beside a zoo.cfg: neither overlooked nor taken over unasked
-    r = subprocess.run([QUORUM, "--zookeeper-config", cfg], capture_output=True, text=True, timeout=30)
+    r = subprocess.run([QUORUM, "--zookeeper-config", cfg], capture_output=True, text=True, timeout=scaled(30))
     assert r.returncode == 3 and "holds a ZooKeeper's data" in r.stderr and f"--import-zookeeper {copy}" in r.stderr, r.stderr
     r = subprocess.run([QUORUM, "--zookeeper-config", cfg, "--import-zookeeper", copy, "--zookeeper-nodes-max", "5"],
-                       capture_output=True, text=True, timeout=30)
+                       capture_output=True, text=True, timeout=scaled(30))
     assert r.returncode == 1 and "zookeeper-nodes-max=5" in r.stderr, r.stderr
-    r = subprocess.run([QUORUM, "--zookeeper-config", cfg, "--import-zookeeper", copy], capture_output=True, text=True, timeout=30)
+    r = subprocess.run([QUORUM, "--zookeeper-config", cfg, "--import-zookeeper", copy], capture_output=True, text=True,
+                       timeout=scaled(30))
     said(r, "the same")
     assert sorted(os.listdir(copy + "/moldau")) == ["meta", "snap-00000000000000000001", "vote"]
-    r = subprocess.run([QUORUM, "--zookeeper-config", cfg, "--import-zookeeper", copy], capture_output=True, text=True, timeout=30)
+    r = subprocess.run([QUORUM, "--zookeeper-config", cfg, "--import-zookeeper", copy], capture_output=True, text=True,
+                       timeout=scaled(30))
     assert r.returncode == 1 and "holds a node already" in r.stderr, r.stderr
     # one that did not come to its end
     open(copy + "/moldau/importing", "w").close()
-    r = subprocess.run([QUORUM, "--zookeeper-config", cfg], capture_output=True, text=True, timeout=30)
+    r = subprocess.run([QUORUM, "--zookeeper-config", cfg], capture_output=True, text=True, timeout=scaled(30))
     assert r.returncode == 1 and "did not come to its end" in r.stderr, r.stderr
 
 

@@ -12,6 +12,7 @@ import urllib.request
 import pytest
 
 from harness.cluster import Late, free_port, loop_seconds, wait_for
+from harness.timing import scaled
 from harness.zkwire import Wire
 from harness.zookeeper import Server, exchanges as x
 
@@ -292,7 +293,7 @@ def test_watches_of_many_are_limited_together(server):
 def test_who_does_not_read_takes_no_turns_from_others(server):
     """Requests behind answers that wait for their client are not at work."""
     def syncs():
-        text = urllib.request.urlopen(f"http://{server.more[-1]}/metrics", timeout=10).read().decode()
+        text = urllib.request.urlopen(f"http://{server.more[-1]}/metrics", timeout=scaled(10)).read().decode()
         return int(text.split("\nmoldau_quorum_log_syncs_total ")[1].split()[0])
     c = Client(server)
     assert c.ask(CREATE, x.s4("/big") + x.buf(bytes(900000)) + OPEN + x.i4(0)) == c.ask(CREATE, create("/a")) == 0

@@ -11,6 +11,7 @@ from harness import secured
 from harness.authorization_table import error_codes
 from harness.cluster import free_port, wait_for
 from harness.secured import bearer
+from harness.timing import scaled
 
 FAILED, TOPIC_DENIED, GROUP_DENIED = 58, 29, 30
 SHA_256, SHA_512 = 1, 2
@@ -109,10 +110,10 @@ def test_group_settings_have_iam_actions(cluster):
 
 def test_the_restricted_metrics_address_refuses_strangers(cluster):
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    assert cluster.serving() and b"moldau_" in opener.open(f"http://{METRICS[1]}/metrics", timeout=30).read()
+    assert cluster.serving() and b"moldau_" in opener.open(f"http://{METRICS[1]}/metrics", timeout=scaled(30)).read()
     for query in ("", "?token=", "?token=" + "0" * 64):
         with pytest.raises(urllib.error.HTTPError, match="403"):
-            opener.open(f"http://{METRICS[0]}/metrics{query}", timeout=30)
+            opener.open(f"http://{METRICS[0]}/metrics{query}", timeout=scaled(30))
 
 
 def test_the_commands_print_names_as_text(cluster):

@@ -15,6 +15,7 @@ from harness.control_plane import with_clock_ahead
 from harness.kafka_schema import APIS, Codec
 from harness.replicated import ReplicatedCluster
 from harness.secured import PLAIN_MODULE, Authority, read, write_private
+from harness.timing import scaled
 
 DAY_S = 86400
 PROVIDER = "org.apache.kafka.common.config.provider.FileConfigProvider"
@@ -45,7 +46,7 @@ def warnings_of(program, directory, settings, mode=0o600):
     path = write_private(f"{directory}/{program}.conf", "".join(f"{k}={v}\n" for k, v in settings.items()))
     os.chmod(path, mode)
     result = subprocess.run([f"{BUILD}/moldau-{program}", "-n", "-c", path], capture_output=True, text=True,
-                            timeout=60, check=False)
+                            timeout=scaled(60), check=False)
     assert result.returncode == 0, result
     return result.stderr.splitlines()
 
@@ -182,7 +183,7 @@ def test_no_command_takes_one_broker_for_another(pair):
 
     def local(*args):
         return subprocess.run([f"{BUILD}/moldau", *args, "--bootstrap", f"127.0.0.1:{port}", "--timeout", "600"],
-                              input="x\n", capture_output=True, text=True, timeout=60, check=False)
+                              input="x\n", capture_output=True, text=True, timeout=scaled(60), check=False)
     reason = f"broker 2 cannot be asked\n  its advertised address 127.0.0.1:{port} is also that of broker 1"
     for args in (["groups", "list"], ["transactions", "list"], ["health"], ["produce", "t", "-p", remote],
                  ["consume", "t", "-o", "beginning", "-e"], ["consume", "t", "--group", "c", "-e"]):
@@ -232,7 +233,7 @@ def test_of_old_brokers_a_shared_address_is_noticed(brokers):
         server.brokers = brokers
         threading.Thread(target=server.serve_forever, daemon=True).start()
         result = subprocess.run([f"{BUILD}/moldau", "groups", "list", "-b", f"127.0.0.1:{server.server_address[1]}"],
-                                capture_output=True, text=True, timeout=60, check=False)
+                                capture_output=True, text=True, timeout=scaled(60), check=False)
         server.shutdown()
     if len(brokers) == 1:
         assert result.returncode == 0 and "billing" in result.stdout, result

@@ -12,6 +12,7 @@ from harness.kafka_schema import Connection
 from harness.quorums import Quorum
 from harness.replicated import Broker
 from harness.secured import AUTHORIZER, Authority, write_private
+from harness.timing import scaled
 
 ILLEGAL_SASL_STATE, UNSUPPORTED_MECHANISM = 34, 33
 PARTITIONS = 6
@@ -33,7 +34,7 @@ class Cluster:
     def moldau(self, *args, stdin=None):
         properties = write_private(f"{self.dir}/client", "".join(f"{k}={v}\n" for k, v in self.client.items()))
         return subprocess.run([f"{BUILD}/moldau", *args, "--command-config", properties], input=stdin,
-                              capture_output=True, text=True, timeout=120, check=False)
+                              capture_output=True, text=True, timeout=scaled(120), check=False)
 
     def wait_until_healthy(self):
         def is_healthy():

@@ -76,7 +76,7 @@ def test_missing_and_foreign_certificates_are_refused(cluster):
 ])
 def test_versions_and_ciphers(cluster, options, accepted):
     result = subprocess.run(["openssl", "s_client", "-connect", cluster.address("SCRAM"), *options.split()],
-                            stdin=subprocess.DEVNULL, capture_output=True, timeout=30, check=False)
+                            stdin=subprocess.DEVNULL, capture_output=True, timeout=scaled(30), check=False)
     assert (result.returncode == 0) == accepted, result.stderr
 
 

@@ -89,8 +89,8 @@ def test_kcat_works_from_a_copy_of_the_directory(cluster, tmp_path):
     there = (tmp_path / "here").rename(tmp_path / "there")
     assert (there / "kcat.conf").stat().st_mode & 0o007 == 0
     kcat = ["kcat", "-F", "kcat.conf", "-t", "cat"]
-    subprocess.run([*kcat, "-P"], input=b"hello\n", cwd=there, timeout=60, check=True)
-    assert subprocess.check_output([*kcat, "-Ce"], cwd=there, timeout=60) == b"hello\n"
+    subprocess.run([*kcat, "-P"], input=b"hello\n", cwd=there, timeout=scaled(60), check=True)
+    assert subprocess.check_output([*kcat, "-Ce"], cwd=there, timeout=scaled(60)) == b"hello\n"
     (there / "kcat-ca.pem").write_text("of another cluster")
     result = create(cluster, "dog", "--client", "kcat", cwd=there)
     assert result.returncode == 1 and "--ca-file" in result.stderr and not has_user(cluster, "dog")
@@ -103,7 +103,7 @@ def test_the_java_properties_are_ascii_and_serve_the_command_too(cluster, tmp_pa
     assert result.returncode == 0 and result.stdout.isascii(), result.stderr
     (tmp_path / "app.properties").write_text(result.stdout)
     subprocess.run([f"{BUILD}/moldau", "produce", "java", "--command-config", tmp_path / "app.properties"],
-                   input=b"hello\n", timeout=60, check=True)
+                   input=b"hello\n", timeout=scaled(60), check=True)
 
 
 def test_the_command_names_the_permission_that_an_application_lacks(cluster, tmp_path):
@@ -112,7 +112,7 @@ def test_the_command_names_the_permission_that_an_application_lacks(cluster, tmp
 
     def as_application(*args):
         return subprocess.run([f"{BUILD}/moldau", *args, "--command-config", tmp_path / "app.properties"],
-                              capture_output=True, text=True, timeout=90, check=False)
+                              capture_output=True, text=True, timeout=scaled(90), check=False)
 
     consumer = as_application("consume", "narrow", "--group", "other")
     assert consumer.returncode == 1 and "GROUP_AUTHORIZATION_FAILED" in consumer.stderr, consumer
@@ -222,7 +222,7 @@ def test_a_health_probe_with_describe_alone_is_denied_nothing(cluster, tmp_path)
 
     def as_probe(*args):
         return subprocess.run([f"{BUILD}/moldau", *args, "--command-config", tmp_path / "probe.properties"],
-                              capture_output=True, timeout=90, check=False).returncode
+                              capture_output=True, timeout=scaled(90), check=False).returncode
 
     # The user comes second, so a broker that lets it log in has the ACL too.
     cluster.moldau("acls", "add", "--allow-principal", "User:probe", "--operation", "Describe", "--cluster-resource")

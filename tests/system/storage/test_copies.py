@@ -8,6 +8,7 @@ import pytest
 from harness.authorization_table import batch
 from harness.cluster import preload, wait_for
 from harness.kafka_schema import Connection
+from harness.timing import scaled
 
 # While the file DIRECTORY.held-reads exists beside a partition's directory, its segments are not in the page cache and
 # do not get there. With DIRECTORY.held-syncs their syncs do not return. Each call that waits writes to that file.
@@ -91,7 +92,7 @@ def start_fixture(replicated, monkeypatch, tmp_path):
 
 
 def call(cluster, api, version, **fields):
-    with Connection(cluster.brokers[1].address, timeout=90) as connection:
+    with Connection(cluster.brokers[1].address, timeout=scaled(90)) as connection:
         return connection.call(api, version, timeout_ms=60000, **fields)
 
 

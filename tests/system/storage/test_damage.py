@@ -12,6 +12,7 @@ from harness.cluster import BUILD, preload, wait_for
 from harness.logins import librdkafka
 from harness.procs import Pair
 from harness.records import wait_for_equal_logs
+from harness.timing import scaled
 
 ck = pytest.importorskip("confluent_kafka")
 
@@ -88,7 +89,7 @@ class Single(Pair):
 
     def repair(self, *args):
         return subprocess.run([os.path.join(BUILD, "moldau"), "log", "repair", f"{self.log_dir}/t-0", *args],
-                              capture_output=True, text=True, timeout=60, check=False)
+                              capture_output=True, text=True, timeout=scaled(60), check=False)
 
     def wait_for_report(self):
         return wait_for("the report", lambda: next((x for x in self.log().splitlines() if REPORT in x), None))

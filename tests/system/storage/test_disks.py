@@ -14,6 +14,7 @@ from harness.full_disk import fill
 from harness.procs import Pair, metadata
 from harness.tiered.tiered_cluster import TieredCluster
 from harness.tiered.tiered_topic import TieredTopic
+from harness.timing import scaled
 
 ck = pytest.importorskip("confluent_kafka")
 
@@ -203,7 +204,7 @@ def test_a_quorum_that_cannot_write_says_why(mounted):
     wait_for("it serves", lambda: pair.q("get", "/").startswith("/"))
     pair.end(pair.quorum)
     subprocess.run(["mount", "-o", "remount,ro", str(at)], check=True)
-    r = subprocess.run(command, capture_output=True, text=True, timeout=30)
+    r = subprocess.run(command, capture_output=True, text=True, timeout=scaled(30))
     assert r.returncode == 1 and f"{at}/quorum: Read-only file system" in r.stderr, r.stderr
     pair.finish()
 

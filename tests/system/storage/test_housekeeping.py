@@ -8,6 +8,7 @@ import pytest
 from harness.cluster import wait_for
 from harness.held_disk import produce, start_holding_broker
 from harness.kafka_schema import Connection
+from harness.timing import scaled
 
 # While $HELD exists, the storage process leaves a mark CALL:TOPIC there for its first such call on a topic's files. The
 # call returns a second after the mark was renamed. A call of the loop leaves the mark loop:CALL:FILE instead.
@@ -125,7 +126,7 @@ def test_records_pass_the_creation_and_the_recovery_of_replicas(holding):
     Path(cluster.brokers[1].log_dir, "leftover-0").mkdir()
     held.mkdir()
     for topic, call in ("fresh", "mkdir:fresh"), ("leftover", "fsync:leftover"):
-        with Connection(cluster.bootstrap, timeout=120) as connection:
+        with Connection(cluster.bootstrap, timeout=scaled(120)) as connection:
             connection.call("CreateTopics", 5, timeout_ms=0, validate_only=False, topics=[
                 {"name": topic, "num_partitions": 1, "replication_factor": 1, "assignments": [], "configs": []}])
         pass_held_calls(cluster, held, call)

@@ -20,6 +20,7 @@ from harness.records import (
     wait_for_equal_logs,
     wait_to_read,
 )
+from harness.timing import scaled
 
 
 def wait_for_isr(cluster, topic, *brokers):
@@ -219,7 +220,7 @@ def test_committed_offsets_gain_replicas_and_survive_their_coordinator(replicate
     wait_for("three replicas", lambda: [len(p["isr"]) for p in cluster.partitions("__consumer_offsets")] == [3] * 3)
     cluster.brokers[1].kill()
     second = member()
-    assert second.committed([TopicPartition("t", 0)], timeout=60)[0].offset == 7
+    assert second.committed([TopicPartition("t", 0)], timeout=scaled(60))[0].offset == 7
     second.commit(offsets=[TopicPartition("t", 0, 8)], asynchronous=False)
     second.close()
 

@@ -10,6 +10,7 @@ from kafka.errors import KafkaError
 
 from harness.cluster import Cluster, wait_for
 from harness.contents import committed_offsets, init_producer_id, produce_sequence, topic_contents
+from harness.timing import scaled
 
 GOLDEN = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "golden", "4e074fa")
 # The archives grow older, and their offsets and compacted log must stay as they are.
@@ -71,7 +72,7 @@ def test_the_offsets_topic_grows_to_three_replicas_when_brokers_join(old):
     admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
 
     def replicated():
-        partitions = admin.list_topics(timeout=30).topics["__consumer_offsets"].partitions.values()
+        partitions = admin.list_topics(timeout=scaled(30)).topics["__consumer_offsets"].partitions.values()
         return partitions and all(sorted(p.isrs) == [1, 2, 3] for p in partitions)
     wait_for("three replicas in sync", replicated, 60)
     assert_whole(cluster, expected)

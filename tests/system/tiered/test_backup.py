@@ -228,7 +228,8 @@ def test_the_runbook_for_a_disaster(tiered, tmp_path):
     (tmp_path / "quoted.conf").write_text(f'rsm.config.storage.root="{old.store}"\n')
     assert "quoted.conf:1: the quotation marks" in outcome(new, "restore", "--config", f"{tmp_path}/quoted.conf")[1]
     script, = shell_blocks(TOP / "docs/recovery/restoring-a-cluster.md", "run by tests/system/tiered/test_backup.py")
-    done = subprocess.run(["bash", "-e", "-c", script], cwd=tmp_path, capture_output=True, text=True, timeout=120,
+    done = subprocess.run(["bash", "-e", "-c", script], cwd=tmp_path, capture_output=True, text=True,
+                          timeout=scaled(120),
                           env={"PATH": f"{BUILD}:/usr/bin:/bin", **command_variables(new.bootstrap)}, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     assert done.stderr.count("making sure") == 1, "progress is not repeated in a pipe"
@@ -269,7 +270,7 @@ def test_a_managed_cluster_reaches_no_other_backup(tiered):
     no_settings = os.fsdecode(b"\x92\x01\x90")  # as a control plane stores them
     node = managed.quorum.nodes[1]
     subprocess.run([f"{BUILD}/moldau", "quorum", "set", "--create", "/config/brokers/configuration", no_settings,
-                    "--quorum", node.address], env=node.env, timeout=60, check=True)
+                    "--quorum", node.address], env=node.env, timeout=scaled(60), check=True)
     for mode in (("--force",), ("--clone",), ("--topic", "t")):
         assert "only single topics of its own" in outcome(managed, "restore", *store_of(other), *mode)[1]
     destroy(managed)

@@ -19,6 +19,7 @@ from harness.tiered.backups import (
     wait_erased,
 )
 from harness.tiered.restores import GOOD, now, with_bad_record
+from harness.timing import scaled
 
 NEW_KEY = "n" * 32
 
@@ -30,7 +31,7 @@ def login(cluster, user, password):
 def can_log_in(cluster, user, password):
     options = [word for name, value in login(cluster, user, password).items() for word in ("-X", f"{name}={value}")]
     command = [f"{BUILD}/moldau", "topics", "list", *options]
-    return subprocess.run(command, capture_output=True, timeout=60, check=False).returncode == 0
+    return subprocess.run(command, capture_output=True, timeout=scaled(60), check=False).returncode == 0
 
 
 def test_all_deleted_topics_of_a_name_are_erased_and_the_present_one_stays(tiered):

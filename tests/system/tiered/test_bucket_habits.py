@@ -15,6 +15,7 @@ from harness.isolated import isolated
 from harness.tiered.backups import FAST, as_json, destroy, options_of, produce, wait_for_complete_point
 from harness.tiered.restores import restores, values
 from harness.tiered.s3_mock import KEY_ID, SECRET, S3Mock, s3_settings, without_key
+from harness.timing import scaled
 
 
 @pytest.fixture
@@ -33,7 +34,8 @@ def cluster(bucket, tiered):
 
 
 def run_without_cluster(*arguments):
-    return subprocess.run([f"{BUILD}/moldau", *arguments], capture_output=True, text=True, timeout=300, check=False)
+    return subprocess.run([f"{BUILD}/moldau", *arguments], capture_output=True, text=True,
+                          timeout=scaled(300), check=False)
 
 
 def test_a_verification_outlasts_throttling_and_a_cut_listing(bucket, cluster):

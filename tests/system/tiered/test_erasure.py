@@ -33,6 +33,7 @@ from harness.tiered.restores import (
     with_bad_record,
 )
 from harness.tiered.s3_mock import s3_settings
+from harness.timing import scaled
 
 DELETE = "backup", "delete", "--topic"
 
@@ -102,7 +103,8 @@ def test_a_user_who_is_no_superuser_erases_them(tiered):
     wait_backed_up(cluster)
     login = librdkafka(cluster.bootstrap) | {"sasl.username": "bob", "sasl.password": "secret-password"}
     options = [word for name, value in login.items() for word in ("-X", f"{name}={value}")]
-    subprocess.run([f"{BUILD}/moldau", *DELETE, "orders", "--erase", "--yes", *options], timeout=300, check=True)
+    subprocess.run([f"{BUILD}/moldau", *DELETE, "orders", "--erase", "--yes", *options],
+                   timeout=scaled(300), check=True)
     assert not is_stored(cluster, b"bad payload")
 
 

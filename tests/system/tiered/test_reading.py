@@ -134,7 +134,7 @@ def test_a_consumer_reads_from_the_store_and_on_into_the_local_log(history):
 
 
 def test_a_fetch_of_tiered_records_does_not_wait_for_min_bytes(history):
-    with Connection(history.leader.address, timeout=60) as c:
+    with Connection(history.leader.address, timeout=scaled(60)) as c:
         response = c.call("Fetch", 12, max_wait_ms=600_000, min_bytes=1 << 30, topics=[
             {"topic": history.name, "partitions": [{"partition": 0, "partition_max_bytes": 2 << 20}]}])
     assert records_of(response["responses"][0]["partitions"][0])[0] == (0, value(0))

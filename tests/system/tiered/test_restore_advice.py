@@ -8,11 +8,12 @@ from harness.health import wait_for_problem
 from harness.logins import command_variables
 from harness.tiered.backups import FAST, as_json, committed, produce, wait_backed_up
 from harness.tiered.restores import BACK, differences, now, values, with_bad_record
+from harness.timing import scaled
 
 
 def follow(cluster, report):
     environment = {"PATH": f"{BUILD}:/usr/bin:/bin", **command_variables(cluster.bootstrap)}
-    subprocess.run(["sh", "-ec", "\n".join(report["steps"])], env=environment, check=True, timeout=300)
+    subprocess.run(["sh", "-ec", "\n".join(report["steps"])], env=environment, check=True, timeout=scaled(300))
 
 
 def test_the_steps_take_all_of_a_streams_application_back(tiered):

@@ -34,6 +34,7 @@ from harness.tiered.restores import (
     wait_downloading,
     with_bad_record,
 )
+from harness.timing import scaled
 
 
 def test_a_topic_is_taken_back_and_the_present_one_is_kept(tiered):
@@ -140,7 +141,7 @@ def test_a_restore_needs_the_permissions_for_what_it_does(tiered):
     def as_bob(*args):
         options = [word for name, value in login.items() for word in ("-X", f"{name}={value}")]
         command = [f"{BUILD}/moldau", "topics", "restore", "orders", "--at", right, *args, *options]
-        return subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+        return subprocess.run(command, capture_output=True, text=True, timeout=scaled(60), check=False)
 
     def allow(*words):
         cluster.moldau("acls", "add", "--allow-principal", "User:bob", *words)

@@ -12,6 +12,7 @@ from harness.control_plane import ControlPlane, create_request, refusal
 from harness.isolated import isolated
 from harness.tiered.fault_proxy import FaultProxy
 from harness.tiered.s3_mock import KEY_ID, SECRET, S3Mock, s3_settings, without_key
+from harness.timing import scaled
 
 
 def processes_with_libcurl(cluster):
@@ -109,7 +110,7 @@ def test_objects_that_another_cluster_may_own_are_not_deleted():
 
 
 def plane_output(command, status):
-    result = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    result = subprocess.run(command, capture_output=True, text=True, timeout=scaled(60), check=False)
     assert result.returncode == status, result.stderr
     return result.stdout + result.stderr
 

@@ -363,7 +363,7 @@ def test_n_warns_of_a_store_that_does_not_work_and_refuses_wrong_settings(s3, tm
         (tmp_path / "conf").write_text("".join(f"{name}={value}\n" for name, value in (common | settings).items()))
         (tmp_path / "conf").chmod(0o600)
         command = [f"{BUILD}/moldau-broker", "-n", "-c", tmp_path / "conf"]
-        result = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+        result = subprocess.run(command, capture_output=True, text=True, timeout=scaled(60), check=False)
         return result.returncode, result.stdout + result.stderr
 
     assert run(s3_settings(s3.url)) == (0, "the settings are valid\n")
