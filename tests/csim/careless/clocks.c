@@ -2,6 +2,7 @@
 #include "clocks.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "../backup/backups.h"
 #include "broker/cluster_time.h"
@@ -26,6 +27,7 @@ static struct {
 	} kind;		/* until the recovery, as without NTP */
 	uint32_t host;			/* of CLOCKS_ONE_WRONG */
 	int64_t errors_ms[BROKERS_MAX];
+	int64_t ahead_ms;		/* of the last step forward that no majority of right clocks opposed */
 	bool is_wrong;
 	uint64_t stepped_us;		/* last; 0: never */
 	struct sim_event step;
@@ -66,6 +68,8 @@ static void step_clocks(int64_t error_ms, bool at_boot)
 {
 	trace("clocks", "FAULT: %s by %lld h%s", clocks.kind == CLOCKS_ALL_WRONG ? "all are off" : "one is off",
 	      (long long)(error_ms / HOUR_MS), at_boot ? ", at a start" : "");
+	if (error_ms > 0 && !has_majority_of_right_clocks())
+		clocks.ahead_ms = error_ms;
 	clocks.is_wrong = error_ms != 0;
 	clocks.stepped_us = world.sim.now_us;
 	world.result->counters[clocks.kind == CLOCKS_ALL_WRONG ? C_all_clock_steps : C_clock_steps] += clocks.is_wrong;
@@ -167,6 +171,16 @@ bool clocks_were_disputed_since(uint64_t us)
 {
 	return !has_majority_of_right_clocks() && clocks.stepped_us != 0 &&
 	       (clocks.is_wrong || clocks.stepped_us >= us);
+}
+
+int64_t clocks_true_time_ms(int64_t timestamp_ms)
+{
+	int64_t error_ms = timestamp_ms - world.sim.clock.wall_ms(&world.sim.clock);
+
+	/* Steps are whole hours, and a run takes minutes. */
+	if (llabs(error_ms - clocks.ahead_ms) < HOUR_MS / 2)
+		return timestamp_ms - clocks.ahead_ms;
+	return timestamp_ms;
 }
 
 /* The clients' clocks too, or no record would be taken. */

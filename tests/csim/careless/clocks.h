@@ -16,6 +16,8 @@ void clocks_start(void);
 const char *clocks_unfinished(void);
 /* At some time since then, no majority of the clocks was right. */
 bool clocks_were_disputed_since(uint64_t us);
+/* When a timestamp was really taken, if it has the error of the cluster's last step forward. Others are unchanged. */
+int64_t clocks_true_time_ms(int64_t timestamp_ms);
 /* For the whole run, all clocks are too early to lift a leader epoch. */
 void clocks_lose_batteries(void);
 

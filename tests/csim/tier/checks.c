@@ -1,6 +1,7 @@
 /* checks.c - compares the catalog, the store and the replicas with each other and with the history. See tiers.h. */
 #include <stdio.h>
 
+#include "../careless/clocks.h"
 #include "../tiers.h"
 #include "base/mem.h"
 #include "part/role.h"
@@ -77,7 +78,7 @@ static int64_t larger(int64_t a, int64_t b)
 
 void tiers_note_timestamp(const struct partition *p, int64_t offset, int64_t timestamp)
 {
-	offset_of(p, offset)->timestamp = timestamp;
+	offset_of(p, offset)->timestamp = clocks_true_time_ms(timestamp);
 }
 
 void tiers_note_other_records(const struct partition *p, int64_t end)
