@@ -255,6 +255,7 @@ static const char *phase_waits_for(void)
 		return world.sim.now_us - world.phase_since_us >= FAULTS_US ? NULL : "faults";
 	case PHASE_RECOVERY:
 		second_history_repair();
+		careless_accept_empty_losses();
 		what = careless.metadata_is_stale ? "the restore of the quorum is not noticed" : find_incomplete_isr();
 		what = what ? what : producers_unfinished();
 		what = what ? what : transactions_unfinished();

@@ -8,11 +8,13 @@
 #include "log/log.h"
 #include "log/position.h"
 #include "meta/deleted_topics.h"
+#include "../liveness/trial.h"
 #include "../mirror/mirrors.h"
 #include "../tiers.h"
 
 #define RESTORES_MAX 2			/* in one run */
 #define SOON_US (5 * SECONDS)
+#define PATIENCE_US (15 * SECONDS)	/* into the recovery, before the operator accepts a loss */
 #define ERA_ENTRIES 3			/* that a restored quorum may write before its controller does */
 
 struct careless careless;
@@ -243,6 +245,45 @@ void careless_check_lost_topics(void)
 			    !deleted_topics_contain(world.meta, &l->id))
 				violation("ACKED-STAYS", "no broker keeps %s-%d, which a restore has lost",
 					  l->name, i);
+}
+
+static uint32_t count_offline_partitions(void)
+{
+	uint32_t n = 0;
+
+	for (uint32_t i = 0; i < world.meta->topics_n; i++)
+		for (int32_t k = 0; k < world.meta->topics[i]->parts_n; k++)
+			n += world.meta->topics[i]->parts[k].leader < 0;
+	return n;
+}
+
+static bool is_unused_and_awaits_directory(const struct partition *p)
+{
+	const struct meta_part *part = quorum_partition(p);
+
+	if (!part || p->last_epoch >= 0)
+		return false;
+	return part->leader < 0 && part->elr.n == 0 && part->last_known_elr.n == 1;
+}
+
+/*
+ * A restored quorum may place a new partition on brokers that it still knows with their earlier log directories. When
+ * they register, all its copies seem lost at once, and only an operator can tell that they held nothing.
+ */
+void careless_accept_empty_losses(void)
+{
+	uint32_t unused = 0;
+
+	if (careless.quorum_restores == 0 || world.result->counters[C_emptied] < 2)
+		return;
+	if (world.sim.now_us - world.phase_since_us < PATIENCE_US)
+		return;
+	for (const struct partition *p = world.partitions; p < world.partitions + world.n_partitions; p++)
+		unused += is_unused_and_awaits_directory(p);
+
+	/* The command would also bring back other partitions, and hide why those are offline. */
+	if (unused > 0 && unused == count_offline_partitions())
+		advice_follow(world.brokers[0].id);
 }
 
 /* ---- the brokers ---- */

@@ -41,6 +41,8 @@ void careless_follow_quorum(bool reloaded);
 bool careless_explains_leftover(const char *name);
 /* At the end of a run: the topics that a restore has lost still have their directories. */
 void careless_check_lost_topics(void);
+/* During the recovery: follows health's advice for partitions that went offline before any broker had led them. */
+void careless_accept_empty_losses(void);
 /* Whether there is a copy of its disk from before its last start. The controller cannot recognize a later one. */
 bool careless_has_old_directory(const struct broker *b);
 void careless_restore_old_directory(struct broker *b);
