@@ -7,6 +7,7 @@
  */
 #include <stdio.h>
 
+#include "base/conf.h"
 #include "tiers.h"
 #include "world.h"
 
@@ -15,6 +16,7 @@
 #define SETTLE_US (2 * SECONDS)			/* what began before may not have met the outage */
 #define STALL_US (3 * SECONDS)			/* of a disk that stutters, */
 #define STUTTER_US (5 * SECONDS)		/* in every so long */
+#define SLOW_LINK_MS 3000			/* the delay of SIM_LINK_SLOW */
 #define SLOW_SYNC_US (800 * MS)			/* of a slow quorum */
 
 enum kind {
@@ -184,11 +186,28 @@ static bool can_serve(const struct partition *p)
 	       quorum_partition(p)->replicas.n > p->topic->min_isr;
 }
 
+/*
+ * A replica.lag.time.max.ms below the link's delay can remove the last follower before that has reported the link. The
+ * leader then cannot give way (LINK-2), and transactions depend on the slow link between it and their coordinator.
+ */
+static bool is_stranded_behind_slow_link(const struct partition *p)
+{
+	if (outage.kind != SLOW_LINKS || conf_int(world.brokers[0].conf, "replica.lag.time.max.ms") >= SLOW_LINK_MS)
+		return false;
+	const struct meta_part *part = quorum_partition(p);
+	const struct meta_broker *leader = meta_broker(world.meta, part->leader);
+
+	return leader && leader->cut_off && part->isr.n == 1 && part->elr.n == 0;
+}
+
 static const char *find_stalled_client(uint64_t since_us)
 {
 	bool transactions = world.transaction_version > 0;
+	bool is_overdue = world.sim.now_us - world.phase_since_us > PROGRESS_TIMEOUT_US;
 
 	for (const struct partition *p = world.partitions; p < world.partitions + world.n_partitions; p++) {
+		if (is_overdue && p->topic->transactional && is_stranded_behind_slow_link(p))
+			transactions = false;
 		if (!can_serve(p))
 			transactions &= !p->topic->transactional;
 		else if (!p->topic->transactional &&
