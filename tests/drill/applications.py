@@ -15,6 +15,7 @@ from libraries import DEBIAN_LIBRDKAFKA
 ORDERS, PAYMENTS = TOPICS = "orders", "payments"
 PARTITIONS = 3
 SEND_INTERVAL_S = 2     # of each producer
+TIMED_INTERVAL_S = 0.1  # the same where waits are measured, so that no pause falls between two records
 TIMEOUT_S = 150         # Many clients notice a lost host only after 60 s, and then have to join their groups again.
 PRODUCERS = "producer", "idempotent", "transactions"
 IDEMPOTENT_BY_DEFAULT = "Java", "franz-go", "kafka-python"
@@ -120,10 +121,14 @@ def standard_set(libraries):
             Application(DEBIAN_LIBRDKAFKA, "idempotent", *TOPICS), Application(DEBIAN_LIBRDKAFKA, "consumer", PAYMENTS)]
 
 
+def timed_set(libraries):
+    return [Application(*chosen) for chosen in itertools.product(libraries, ("producer", "consumer"), TOPICS)]
+
+
 class Applications:
-    def __init__(self, commands, access):
+    def __init__(self, commands, access, interval_s=SEND_INTERVAL_S):
         """commands: see libraries.install()."""
-        self.commands, self.access = commands, access
+        self.commands, self.access, self.interval_s = commands, access, interval_s
         self.by_name, self.processes, self.records = {}, {}, []
         self.lock, self.closing = threading.RLock(), threading.Event()
         threading.Thread(target=self.send_steadily, daemon=True).start()
@@ -207,7 +212,7 @@ class Applications:
             producers = [app for app in self.wanted() if app.is_producer]
             for app in producers:
                 self.send(app)
-                time.sleep(SEND_INTERVAL_S / len(producers))
+                time.sleep(self.interval_s / len(producers))
 
     def note_event(self, event, app, detail):
         if event == "ended":

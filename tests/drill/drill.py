@@ -10,7 +10,16 @@ import time
 import traceback
 from pathlib import Path
 
-from applications import PARTITIONS, PAYMENTS, TOPICS, Applications, standard_set
+from applications import (
+    PARTITIONS,
+    PAYMENTS,
+    SEND_INTERVAL_S,
+    TIMED_INTERVAL_S,
+    TOPICS,
+    Applications,
+    standard_set,
+    timed_set,
+)
 from followers import ChannelReader, Standby
 from judge import Judge, summarize
 from operations import OPERATIONS
@@ -30,7 +39,8 @@ class Drill:
         self.site.start(options.last_release or BUILD)
         for topic in TOPICS:
             moldau("topics", "create", topic, "--partitions", PARTITIONS)
-        self.apps = Applications(options.commands, self.site.create_user("shop", *PERMISSIONS))
+        self.apps = Applications(options.commands, self.site.create_user("shop", *PERMISSIONS),
+                                 TIMED_INTERVAL_S if options.timed else SEND_INTERVAL_S)
         stack.callback(self.apps.close)
         self.judge = Judge(self.apps)
         if options.site != "kafka":
@@ -41,7 +51,7 @@ class Drill:
         if options.site != "kafka" and not options.short:
             moldau("topics", "create", "archive", "--partitions", 6, "--config", "backup.enable=false")
             moldau("produce", "archive", stdin=("x" * 9999 + "\n") * (100 * ARCHIVE_MB))
-        apps = standard_set(options.commands)
+        apps = timed_set(options.timed) if options.timed else standard_set(options.commands)
         for app in apps:
             if app.kind == "share":
                 moldau("configs", "set", "--group", app.name, "share.auto.offset.reset=earliest")
@@ -58,7 +68,8 @@ class Drill:
 
     def begin(self, newcomers_read=TOPICS, starts_newcomers=True, library=None):
         """Waits count from here. Returns the site."""
-        self.judge.prepare_newcomers(newcomers_read, library)
+        if not self.options.timed:
+            self.judge.prepare_newcomers(newcomers_read, library)
         self.judge.begin()
         if starts_newcomers:
             self.judge.start_newcomers()
@@ -81,7 +92,7 @@ class Drill:
         print(f"{'not ok' if faults else 'ok'} {self.site_name} {operation.name}, {time.monotonic() - began:.0f} s")
         return {"site": self.site_name, "operation": operation.name, "title": operation.run.__doc__,
                 "effect": operation.effect.name, "seconds": round(seconds, 1), "load": round(os.getloadavg()[0], 1),
-                "busy": self.options.busy, "faults": faults, "applications": [dataclasses.asdict(row) for row in rows]}
+                "faults": faults, "applications": [dataclasses.asdict(row) for row in rows]}
 
 
 def main():
