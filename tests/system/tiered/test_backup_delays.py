@@ -42,16 +42,18 @@ def test_an_offline_partition_holds_the_offsets_back_only_for_a_while(tiered):
     committed(old, "orders", 2)
     produce(old, "orders", [b"c"])
 
-    def has_new_offsets():
+    def find_point():
+        """On a busy machine a barrier may break, and that point is then not exact at all."""
         report = plan(old)
-        return end_in(report, "orders") == 3 and "offsets_ahead" in differences(report)
+        has_new_offsets = end_in(report, "orders") == 3 and "offsets_ahead" in differences(report)
+        return has_new_offsets and "exact, except" in str(report["differences"]) and report["time_ms"]
 
-    wait_for("a point with the new offsets", has_new_offsets, 90)
+    point = wait_for("a point with the new offsets", find_point, 90)
     for node in 1, 2:
         old.brokers[node].kill()
 
     new = beside(tiered, old)
-    report = as_json(new, "restore", *store_of(old), "--force")
+    report = as_json(new, "restore", *store_of(old), "--force", "--at", str(point))
     assert committed(new, "orders") == 2 and len(read(new, "orders")) == 3
     messages = {difference["kind"]: difference["message"] for difference in report["differences"]}
     listed = as_json(new, "backup", "points", *store_of(old))["points"]
