@@ -141,6 +141,7 @@ export class Reader {
   /** @type {any[] | undefined} */
   cursors;
   scanned = 0;
+  share = PAGE_RECORDS;
   unsearched = 0; // of those, since they could not be decoded
   unsearchedReason = '';
   skipped = 0;
