@@ -3,6 +3,8 @@
 #include "backup/steps.h"
 #include "base/array.h"
 #include "base/minmax.h"
+#include "base/vector.h"
+#include "meta/origin.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
 
@@ -14,10 +16,29 @@
 typedef struct list_offsets_request_list_offsets_partition asked_partition;
 typedef struct list_offsets_response_list_offsets_partition_response listed_partition;
 
-static void note_end(const struct source_topic *t, int32_t partition, int64_t end)
+/* A partition that the point lacks counts too. Somebody may add it again, and it would then begin at offset 0. */
+static void note_end(struct source_topic *t, int32_t partition, int64_t end)
 {
-	if (partition >= 0 && partition < t->stored.partitions)
-		t->partitions[partition].reached = max(t->partitions[partition].reached, min(end, META_FLOOR_MAX));
+	if (end <= 0 || partition < 0 || partition >= t->stored.partitions + META_REMOVED_MAX)
+		return;
+	if (partition >= t->reached_n) {
+		vector_resize(t->reached, partition + 1);
+		while (t->reached_n <= partition)
+			t->reached[t->reached_n++] = 0;
+	}
+	t->reached[partition] = max(t->reached[partition], min(end, META_FLOOR_MAX));
+}
+
+static int64_t restored_end(const struct source_topic *t, int32_t partition)
+{
+	return partition < t->stored.partitions ? t->partitions[partition].end : 0;
+}
+
+int64_t restore_gap_end(const struct source_topic *t, int32_t partition)
+{
+	if (partition >= t->reached_n || t->reached[partition] <= restored_end(t, partition))
+		return 0;
+	return t->reached[partition];
 }
 
 static void note_estimate(struct backup_restore *r, const struct source_topic *t)
@@ -31,7 +52,7 @@ static void note_estimate(struct backup_restore *r, const struct source_topic *t
 /* ---- the backup ---- */
 
 /* False: the point has not got all of the topic. */
-static bool note_entries(const struct source_topic *t, const struct backup_source *point, const struct backup_topic *of)
+static bool note_entries(struct source_topic *t, const struct backup_source *point, const struct backup_topic *of)
 {
 	bool is_exact = true;
 
@@ -46,7 +67,7 @@ static bool note_entries(const struct source_topic *t, const struct backup_sourc
 	return is_exact;
 }
 
-static bool note_deleted_namesake(const struct backup_source *s, const struct source_topic *t,
+static bool note_deleted_namesake(const struct backup_source *s, struct source_topic *t,
 				  const struct backup_topic *deleted)
 {
 	struct backup_source last = { .port = s->port, .id = s->id };
@@ -58,7 +79,7 @@ static bool note_deleted_namesake(const struct backup_source *s, const struct so
 }
 
 /* A consumer may have its position from any topic that has had the name since the point. */
-static void note_namesakes(struct backup_restore *r, const struct source_topic *t, const struct backup_source *newest)
+static void note_namesakes(struct backup_restore *r, struct source_topic *t, const struct backup_source *newest)
 {
 	for (const struct source_topic *o = newest->topics; o < array_end(newest->topics, newest->topics_n); o++) {
 		const struct backup_topic *other = &o->stored;
@@ -73,10 +94,10 @@ static void note_namesakes(struct backup_restore *r, const struct source_topic *
 	}
 }
 
-static void bump_ends(const struct source_topic *t, int64_t offsets)
+static void bump_ends(struct source_topic *t, int64_t offsets)
 {
-	for (int32_t p = 0; p < t->stored.partitions; p++)
-		note_end(t, p, max(t->partitions[p].reached, t->partitions[p].end) + offsets);
+	for (int32_t p = 0; p < max(t->stored.partitions, t->reached_n); p++)
+		note_end(t, p, max(restore_gap_end(t, p), restored_end(t, p)) + offsets);
 }
 
 static bool wants_gap(const struct backup_restore *r)
@@ -94,7 +115,7 @@ void restore_find_later_ends(struct backup_restore *r)
 		return;
 	bool is_loaded = backup_load_snapshot(&newest, (struct tier_name){ 0, 0 });
 
-	for (const struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
+	for (struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
 		if (!is_restored(t))
 			continue;
 		/* A damaged newest point is one reason to restore an earlier one. */
@@ -114,7 +135,7 @@ void restore_find_later_ends(struct backup_restore *r)
 static bool note_listed_ends(struct backup_restore *r, const struct list_offsets_request_list_offsets_topic *asked,
 			     const struct list_offsets_response *response)
 {
-	const struct source_topic *t = restore_selected_topic(r);
+	struct source_topic *t = restore_selected_topic(r);
 
 	if (response->topics_n != 1 || response->topics[0].partitions_n != asked->partitions_n)
 		return false;
@@ -215,7 +236,7 @@ int64_t restore_count_gap(const struct source_topic *t)
 	int64_t offsets = 0;
 
 	for (int32_t p = 0; p < t->stored.partitions; p++)
-		offsets += max(t->partitions[p].reached - t->partitions[p].end, 0);
+		offsets += max(restore_gap_end(t, p) - t->partitions[p].end, 0);
 	return offsets;
 }
 
@@ -224,13 +245,12 @@ static bool send_floors(struct backup_restore *r, const struct source_topic *t)
 	const struct restore_backup_request step = {
 		.step = RESTORE_FLOORS,
 		.name = r->topic ? restore_new_name(r) : t->stored.name,
-		.floors = mem_alloc((size_t)t->stored.partitions * sizeof(int64_t)),
-		.floors_n = t->stored.partitions,
+		.floors = mem_alloc((size_t)t->reached_n * sizeof(int64_t)),
+		.floors_n = t->reached_n,
 	};
 
 	for (int32_t p = 0; p < step.floors_n; p++)
-		if (t->partitions[p].reached > t->partitions[p].end)
-			step.floors[p] = t->partitions[p].reached;
+		step.floors[p] = restore_gap_end(t, p);
 	bool ok = restore_send_step(&r->source, &step);
 
 	mem_free(step.floors);
@@ -243,7 +263,9 @@ bool restore_raise_floors(struct backup_restore *r)
 	long long offsets = 0;
 
 	for (const struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
-		if (!is_restored(t) || restore_count_gap(t) == 0)
+		if (!is_restored(t))
+			continue;
+		if (restore_count_gap(t) == 0 && t->reached_n <= t->stored.partitions)
 			continue;
 		offsets += restore_count_gap(t);
 		/* An earlier run has released the topic. */

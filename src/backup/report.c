@@ -65,7 +65,7 @@ static void add_gap(const struct source_topic *t, struct arena *arena, struct re
 	topic->floors_n = topic->ends_n;
 	topic->floors = allocate(arena, (size_t)topic->floors_n, sizeof *topic->floors);
 	for (int32_t p = 0; p < topic->floors_n; p++)
-		topic->floors[p] = max(t->partitions[p].reached, t->partitions[p].end);
+		topic->floors[p] = max(restore_gap_end(t, p), t->partitions[p].end);
 }
 
 static void add_topics(const struct backup_restore *r, bool is_stored, struct arena *arena,

@@ -605,6 +605,7 @@ void backup_source_release(struct backup_source *s)
 			buf_release(&t->partitions[p].boundaries);
 		}
 		mem_free(t->partitions);
+		mem_free(t->reached);
 	}
 	mem_free(s->topics);
 	mem_free(s->first_faults);

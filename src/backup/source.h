@@ -29,7 +29,6 @@ struct backup_port {
 struct source_partition {
 	int64_t start, end;
 	int64_t plain_end;		/* of __consumer_offsets: what no transaction has written counts up to here */
-	int64_t reached;		/* by a restore: the highest end that the partition is known to have had */
 	int64_t least_end;		/* as in its index */
 	int64_t as_of_ms;		/* not 0: it is older than the point; -1: by an unknown time */
 	int64_t lost_sequence;		/* of the last index with records that the partition has lost; 0: none */
@@ -46,6 +45,8 @@ struct source_topic {
 	bool is_selected;		/* by the caller, before backup_survey() */
 	bool is_awaited;		/* by a restore: the cluster has begun its download, which has not ended */
 	int32_t offset_partitions;	/* by a restore: so many, from the first on, get their groups' offsets */
+	int64_t *reached;		/* by a restore: the highest known ends, also of later partitions */
+	int32_t reached_n;
 	struct source_partition *partitions;	/* after the survey, like the rest */
 	int32_t leader_epoch;		/* the highest */
 	uint64_t bytes, tiered_bytes;

@@ -111,7 +111,7 @@ void restore_warn_of_clients(struct backup_restore *r);
 /* After restore_collect_users(): adds an obstacle if a client would crash, or read the kept topic. */
 void restore_judge_clients(struct backup_restore *r);
 
-/* ---- gaps.c: docs/internals/offset-floors.md. The first three raise `reached` of the partitions. ---- */
+/* ---- gaps.c: docs/internals/offset-floors.md. The first three raise `reached` of the topics. ---- */
 
 /* From the backup's later points, unless the topic is a copy, or the whole cluster is restored without a bump. */
 void restore_find_later_ends(struct backup_restore *r);
@@ -122,6 +122,8 @@ void restore_find_offline_ends(struct backup_restore *r, const struct present_to
 /* Gives the restored topics their floors, and adds the differences. */
 bool restore_raise_floors(struct backup_restore *r);
 int32_t restore_count_offline(const struct present_topic *present);
+/* 0: the partition needs no gap. It may be one that the point lacks. */
+int64_t restore_gap_end(const struct source_topic *t, int32_t partition);
 int64_t restore_count_gap(const struct source_topic *t);
 
 /* ---- follow_up.c: both add to r->steps ---- */

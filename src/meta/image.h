@@ -161,7 +161,7 @@ struct image_topic {
 	bool is_closing;		/* it is about to be exchanged (BACKUP-17) */
 	bool is_sealed;			/* and its ends are being read (FLOOR-2) */
 	struct topic_origin origin;
-	struct bytes origin_ends;	/* for origin_end_at(); partitions that were added since have none */
+	struct bytes origin_ends;	/* for origin_end_at(); there may be fewer or more than partitions */
 	uint32_t first;			/* handle for image_part() */
 };
 

@@ -1,6 +1,7 @@
 /* origin.c - see origin.h. */
 #include "meta/origin.h"
 
+#include "base/assert.h"
 #include "base/be.h"
 #include "base/minmax.h"
 #include "wire/mp.h"
@@ -118,24 +119,68 @@ static void note_operation(struct topic_origin *facts, const struct restore_oper
 	facts->shared_below = epoch + RESTORE_EPOCH_GAP;
 }
 
-/* Without `parts` there are no gaps. Empty: the arena is full. */
-static struct bytes pack_ends(const int64_t *ends, const struct meta_part *parts, int32_t n, struct arena *arena)
+/* The partitions that the topic has, or that a restore has removed from it. */
+static int32_t count_known_partitions(const struct meta_topic *t)
+{
+	return t ? max(t->parts_n, t->origin.ends.len / ORIGIN_END_BYTES) : 0;
+}
+
+int64_t meta_offset_floor(const struct meta_topic *t, int32_t partition)
+{
+	if (partition >= count_known_partitions(t))
+		return 0;
+	if (partition < t->parts_n)
+		return t->parts[partition].offset_floor;
+	return clamp(origin_end_at(t->origin.ends, partition).gap, 0, META_FLOOR_MAX);
+}
+
+/* For n partitions, each with zeros. Empty: the arena is full. */
+static struct bytes allocate_ends(int32_t n, struct arena *arena)
 {
 	uint8_t *packed = n > 0 ? arena_array(arena, (size_t)n, ORIGIN_END_BYTES) : NULL;
 
 	if (!packed)
 		return (struct bytes){ NULL, 0 };
-	for (int32_t p = 0; p < n; p++) {
-		uint8_t *at = packed + (size_t)p * ORIGIN_END_BYTES;
-
-		be64_put(at, (uint64_t)ends[p]);
-		be64_put(at + sizeof(int64_t), (uint64_t)max(ends[p], parts ? parts[p].offset_floor : 0));
-	}
+	memset(packed, 0, (size_t)n * ORIGIN_END_BYTES);
 	return (struct bytes){ packed, n * ORIGIN_END_BYTES };
 }
 
-struct meta_origin meta_complete_origin(const struct meta_topic *t, const struct restore_operation *op, int64_t now_ms,
-					struct arena *arena)
+/* Into the result of allocate_ends(). */
+static void put_end(struct bytes ends, int32_t partition, int64_t restored, int64_t floor)
+{
+	must(partition >= 0 && partition < ends.len / ORIGIN_END_BYTES);
+	/* NOLINTNEXTLINE(performance-no-int-to-ptr) */
+	uint8_t *at = (uint8_t *)(uintptr_t)ends.p + (size_t)partition * ORIGIN_END_BYTES;
+
+	be64_put(at, (uint64_t)restored);
+	be64_put(at + sizeof(int64_t), (uint64_t)max(restored, floor));
+}
+
+struct meta_origin meta_note_removed(const struct meta_topic *t, const int64_t *floors, int32_t n, struct arena *arena)
+{
+	struct meta_origin origin = { t->origin.facts, allocate_ends(max(n, count_known_partitions(t)), arena) };
+
+	for (int32_t p = t->parts_n; p < origin.ends.len / ORIGIN_END_BYTES; p++)
+		put_end(origin.ends, p, 0, max(meta_offset_floor(t, p), p < n ? floors[p] : 0));
+	return origin;
+}
+
+/* The kept topic may have floors of an earlier recovery, which its offline or removed partitions have not reached. */
+static struct bytes pack_ends(const struct meta_topic *t, const struct meta_topic *kept,
+			      const struct backup_download *download, struct arena *arena)
+{
+	int32_t n = min(max(count_known_partitions(t), count_known_partitions(kept)), t->parts_n + META_REMOVED_MAX);
+	int32_t restored = min(download->ends_n, t->parts_n);
+	const struct bytes ends = allocate_ends(n, arena);
+
+	for (int32_t p = 0; p < ends.len / ORIGIN_END_BYTES; p++)
+		put_end(ends, p, p < restored ? download->ends[p] : 0,
+			max(meta_offset_floor(t, p), meta_offset_floor(kept, p)));
+	return ends;
+}
+
+struct meta_origin meta_complete_origin(const struct meta_topic *t, const struct meta_topic *kept,
+					const struct restore_operation *op, int64_t now_ms, struct arena *arena)
 {
 	struct meta_origin origin = t->origin;
 	struct bytes record = t->mirror.record;
@@ -143,7 +188,7 @@ struct meta_origin meta_complete_origin(const struct meta_topic *t, const struct
 
 	if (wire_decode(&wire_backup_download, 0, record.p, (size_t)record.len, arena, &download) == OK) {
 		origin.facts.source_id = download.topic_id;
-		origin.ends = pack_ends(download.ends, t->parts, min(download.ends_n, t->parts_n), arena);
+		origin.ends = pack_ends(t, kept, &download, arena);
 	}
 	if (op) {
 		origin.facts.restored_ms = now_ms;
@@ -182,8 +227,11 @@ static struct meta_origin infer_origin(const struct meta *m, const struct meta_t
 	origin.facts.restored_ms = restore_is_running(&node->op) ? node->op.began_ms : node->op.ended_ms;
 	origin.facts.first_epoch = max(t->parts[0].leader_epoch, 0) - RESTORE_EPOCH_GAP;
 	note_operation(&origin.facts, &node->op, reported);
-	if (reported)
-		origin.ends = pack_ends(reported->ends, NULL, reported->ends_n, arena);
+	if (!reported)
+		return origin;
+	origin.ends = allocate_ends(reported->ends_n, arena);
+	for (int32_t p = 0; p < origin.ends.len / ORIGIN_END_BYTES; p++)
+		put_end(origin.ends, p, reported->ends[p], 0);
 	return origin;
 }
 

@@ -5,11 +5,14 @@
  *   origin           [the members of struct topic_origin (image.h), the ends]
  *
  * The creation of the topic records its first epoch. Its release or its exchange records the rest.
+ * The ends go on beyond the topic's partitions if the restore has removed some. Those have only a gap.
  */
 #ifndef META_ORIGIN_H
 #define META_ORIGIN_H
 
 #include "meta/restore_operations.h"
+
+#define META_REMOVED_MAX 10000	/* the partitions beyond its own whose floors a topic's node has room for */
 
 struct mp_reader;
 
@@ -24,9 +27,13 @@ struct meta_origin meta_read_origin(struct mp_reader *r);
 /* Copies the ends. */
 void meta_set_origin(struct meta *m, struct meta_topic *t, struct meta_origin origin);
 
-/* Of a topic that is downloaded, and is released now. op may be NULL. The ends are in the arena. */
-struct meta_origin meta_complete_origin(const struct meta_topic *t, const struct restore_operation *op, int64_t now_ms,
-					struct arena *arena);
+/* Also of a partition that a restore has removed, which begins there when it is added again. t may be NULL. */
+int64_t meta_offset_floor(const struct meta_topic *t, int32_t partition);
+/* t's origin, with those of these floors that belong to partitions which it lacks. The ends are in the arena. */
+struct meta_origin meta_note_removed(const struct meta_topic *t, const int64_t *floors, int32_t n, struct arena *arena);
+/* Of a topic that is downloaded, and is released now. op and `kept` may be NULL. The ends are in the arena. */
+struct meta_origin meta_complete_origin(const struct meta_topic *t, const struct meta_topic *kept,
+					const struct restore_operation *op, int64_t now_ms, struct arena *arena);
 /* As recorded, or else as far as the last operations tell. The ends may be in the arena. */
 struct meta_origin meta_find_origin(const struct meta *m, const struct meta_topic *t, struct arena *arena);
 /* No take-back in any topic's origin is later. 0: there is none. */

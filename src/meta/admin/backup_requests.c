@@ -643,7 +643,8 @@ static void release_topic(struct control *x, const struct restore_backup_request
 	}
 	const struct meta_operation *node = meta_operation_by_name(x->m, q->name);
 	bool has_operation = node && restore_is_running(&node->op) && uuid_eq(&node->op.new_id, &t->id);
-	struct meta_origin origin = meta_complete_origin(t, has_operation ? &node->op : NULL, x->now_ms, x->arena);
+	const struct restore_operation *op = has_operation ? &node->op : NULL;
+	struct meta_origin origin = meta_complete_origin(t, NULL, op, x->now_ms, x->arena);
 
 	control_touch_topics(x);
 	meta_put_mirror_topic(&value, &t->id, t->parts_n, t->directory, &origin, (struct topic_mirror){ 0 });

@@ -116,8 +116,8 @@ static void exchange_partition(struct control *x, const struct meta_topic *prese
 	const struct meta_part *own = &restored->parts[p];
 	struct meta_part successor = with_epoch(*own, max(own->leader_epoch, kept.leader_epoch) + 1);
 
-	/* The present partition may be offline, and not have reached the floor of an earlier recovery. */
-	successor.offset_floor = max(successor.offset_floor, kept.offset_floor);
+	/* The present partition may be offline or removed, and not have reached the floor of an earlier recovery. */
+	successor.offset_floor = max(successor.offset_floor, meta_offset_floor(present, p));
 	put_partition(x, present, p, &successor);
 }
 
@@ -153,7 +153,7 @@ static void move_topic(struct control *x, const struct meta_topic *t, const stru
 void control_exchange_topics(struct control *x, const struct restore_operation *op, const struct meta_topic *present,
 			     const struct meta_topic *restored)
 {
-	const struct meta_origin origin = meta_complete_origin(restored, op, x->now_ms, x->arena);
+	const struct meta_origin origin = meta_complete_origin(restored, present, op, x->now_ms, x->arena);
 	struct meta_origin kept = { .ends = { NULL, 0 } };
 	uint32_t pairs;
 

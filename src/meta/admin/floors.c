@@ -1,8 +1,11 @@
 /* floors.c - see floors.h. */
 #include "meta/admin/floors.h"
 
+#include "base/minmax.h"
 #include "meta/admin/upgrade.h"
 #include "meta/level.h"
+#include "meta/mirrors.h"
+#include "meta/origin.h"
 #include "wire/kafka_error.h"
 
 #define NODE_BYTES 4096
@@ -17,7 +20,7 @@ static bool is_led(const struct meta *m, const struct meta_part *part)
 /* Null: there is none. */
 static struct str find_obstacle(struct control *x, const struct meta_topic *t, const struct restore_backup_request *q)
 {
-	if (meta_topic_internal(q->name) || q->floors_n > t->parts_n)
+	if (meta_topic_internal(q->name) || q->floors_n > t->parts_n + META_REMOVED_MAX)
 		return STR("The topic is internal, or has fewer partitions.");
 	/* A gap would take the offsets of the records that the mirror copies again. */
 	if (mirror_is_read_only(t->mirror) && !topic_is_restoring(t->mirror))
@@ -25,13 +28,26 @@ static struct str find_obstacle(struct control *x, const struct meta_topic *t, c
 	for (int32_t p = 0; p < q->floors_n; p++) {
 		if (q->floors[p] > META_FLOOR_MAX)
 			return STR("The offsets are too high.");
-		if (topic_is_restoring(t->mirror))
+		if (topic_is_restoring(t->mirror) || q->floors[p] <= meta_offset_floor(t, p))
 			continue;
+		if (p >= t->parts_n)
+			return STR("The topic has fewer partitions.");
 		/* A partition that has a leader gets no gap, since its clients would see offsets jump for no reason. */
-		if (q->floors[p] > t->parts[p].offset_floor && is_led(x->m, &t->parts[p]))
+		if (is_led(x->m, &t->parts[p]))
 			return STR("The partition is in use.");
 	}
 	return control_require_level(x, META_LEVEL_GATES, "A gap in the offsets");
+}
+
+/* A partition that the restore removes has no node, so the topic's keeps its floor. */
+static void put_removed_floors(struct control *x, const struct meta_topic *t, const struct restore_backup_request *q)
+{
+	const struct meta_origin origin = meta_note_removed(t, q->floors, q->floors_n, x->arena);
+	struct buf value;
+
+	control_touch_topics(x);
+	meta_put_mirror_topic(&value, &t->id, t->parts_n, t->directory, &origin, t->mirror);
+	control_op(x, META_SET, control_path(x, "/topics", q->name, -1), &value, t->version);
 }
 
 int16_t control_raise_floors(struct control *x, const struct restore_backup_request *q, struct str *ret_message)
@@ -44,8 +60,10 @@ int16_t control_raise_floors(struct control *x, const struct restore_backup_requ
 	*ret_message = find_obstacle(x, t, q);
 	if (ret_message->len >= 0)
 		return KAFKA_POLICY_VIOLATION;
+	if (topic_is_restoring(t->mirror) && q->floors_n > t->parts_n)
+		put_removed_floors(x, t, q);
 	control_check_topics(x);
-	for (int32_t p = 0; p < q->floors_n; p++) {
+	for (int32_t p = 0; p < min(q->floors_n, t->parts_n); p++) {
 		struct meta_part part = t->parts[p];
 
 		if (q->floors[p] <= part.offset_floor)

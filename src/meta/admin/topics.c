@@ -8,6 +8,7 @@
 #include "meta/mirrors.h"
 #include "meta/level.h"
 #include "meta/backups.h"
+#include "meta/origin.h"
 #include "meta/restore_operations.h"
 #include "wire/kafka_error.h"
 
@@ -635,8 +636,12 @@ static int16_t grow_one(struct control *x, const struct create_partitions_reques
 	/* Clients may remember partitions of these numbers that a restore has lost. */
 	if (x->m->restore.present)
 		part.leader_epoch = meta_restore_first_epoch(&x->m->restore, 0);
-	for (int32_t i = 0; i < more; i++)
+	for (int32_t i = 0; i < more; i++) {
+		/* Consumers may remember offsets of a partition that a restore has removed. A mirror needs those. */
+		if (!mirror_is_read_only(t->mirror))
+			part.offset_floor = meta_offset_floor(t, t->parts_n + i);
 		put_new_part(x, a->name, t->parts_n + i, part, &ids[i]);
+	}
 	return KAFKA_NONE;
 }
 
