@@ -19,7 +19,7 @@ typedef struct list_offsets_response_list_offsets_partition_response listed_part
 /* A partition that the point lacks counts too. Somebody may add it again, and it would then begin at offset 0. */
 static void note_end(struct source_topic *t, int32_t partition, int64_t end)
 {
-	if (end <= 0 || partition < 0 || partition >= t->stored.partitions + META_REMOVED_MAX)
+	if (partition < 0 || partition >= t->stored.partitions + META_REMOVED_MAX)
 		return;
 	if (partition >= t->reached_n) {
 		vector_resize(t->reached, partition + 1);
@@ -51,16 +51,16 @@ static void note_estimate(struct backup_restore *r, const struct source_topic *t
 
 /* ---- the backup ---- */
 
-/* False: the point has not got all of the topic. */
-static bool note_entries(struct source_topic *t, const struct backup_source *point, const struct backup_topic *of)
+/* Of the partitions from `first` on. False: the point has not got all of those. */
+static bool note_entries(struct source_topic *t, const struct backup_source *point, const struct backup_topic *of,
+			 int32_t first)
 {
 	bool is_exact = true;
 
-	for (int32_t p = 0; p < of->partitions; p++) {
+	for (int32_t p = first; p < of->partitions; p++) {
 		const struct backup_entries_entry *entry = backup_find_entry(&point->entries, &of->id, p);
 
-		if (entry)
-			note_end(t, p, entry->end);
+		note_end(t, p, entry ? entry->end : 0);
 		if (!entry || entry->as_of_ms != 0)
 			is_exact = false;
 	}
@@ -68,17 +68,20 @@ static bool note_entries(struct source_topic *t, const struct backup_source *poi
 }
 
 static bool note_deleted_namesake(const struct backup_source *s, struct source_topic *t,
-				  const struct backup_topic *deleted)
+				  const struct backup_topic *deleted, int32_t first)
 {
 	struct backup_source last = { .port = s->port, .id = s->id };
 	const struct tier_name name = { (uint64_t)deleted->last_sequence, (uint64_t)deleted->last_random };
-	bool is_exact = backup_load_snapshot(&last, name) && note_entries(t, &last, deleted);
+	bool is_exact = backup_load_snapshot(&last, name) && note_entries(t, &last, deleted, first);
 
 	backup_source_release(&last);
 	return is_exact;
 }
 
-/* A consumer may have its position from any topic that has had the name since the point. */
+/*
+ * A consumer may have its position from any topic that has had the name since the point. For a partition that the point
+ * lacks, it may also have it from an earlier topic, since an earlier restore may have removed that partition.
+ */
 static void note_namesakes(struct backup_restore *r, struct source_topic *t, const struct backup_source *newest)
 {
 	for (const struct source_topic *o = newest->topics; o < array_end(newest->topics, newest->topics_n); o++) {
@@ -88,8 +91,10 @@ static void note_namesakes(struct backup_restore *r, struct source_topic *t, con
 		if (!backup_has_had_name(other, t->stored.name))
 			continue;
 		if (other->deleted_ms == 0)
-			(void)note_entries(t, newest, other);
-		else if (!is_earlier && !note_deleted_namesake(&r->source, t, other))
+			(void)note_entries(t, newest, other, 0);
+		else if (is_earlier && other->partitions > t->stored.partitions)
+			(void)note_deleted_namesake(&r->source, t, other, t->stored.partitions);
+		else if (!is_earlier && !note_deleted_namesake(&r->source, t, other, 0))
 			note_estimate(r, t);
 	}
 }
@@ -240,6 +245,14 @@ int64_t restore_count_gap(const struct source_topic *t)
 	return offsets;
 }
 
+static bool has_removed_records(const struct source_topic *t)
+{
+	for (int32_t p = t->stored.partitions; p < t->reached_n; p++)
+		if (t->reached[p] > 0)
+			return true;
+	return false;
+}
+
 static bool send_floors(struct backup_restore *r, const struct source_topic *t)
 {
 	const struct restore_backup_request step = {
@@ -265,8 +278,13 @@ bool restore_raise_floors(struct backup_restore *r)
 	for (const struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
 		if (!is_restored(t))
 			continue;
-		if (restore_count_gap(t) == 0 && t->reached_n <= t->stored.partitions)
+		if (restore_count_gap(t) == 0 && !has_removed_records(t))
 			continue;
+		if (has_removed_records(t) && !r->target.has_floors)
+			restore_add_difference(r, "partitions_restart",
+					       "Partitions that you add to %.*s again begin at offset 0, because the "
+					       "upgrade is not finalized. Reset a job that keeps its own offsets.",
+					       t->stored.name.len, t->stored.name.p);
 		offsets += restore_count_gap(t);
 		/* An earlier run has released the topic. */
 		if (!r->topic && !t->is_awaited)

@@ -189,10 +189,6 @@ bool restore_compare_present(struct backup_restore *r, const struct present_topi
 	if (partitions != present->partitions)
 		restore_add_difference(r, "partitions_change", "The number of partitions goes from %d back to %d.",
 				       (int)present->partitions, (int)partitions);
-	if (partitions < present->partitions && !r->target.has_floors)
-		restore_add_difference(r, "partitions_restart",
-				       "Partitions that you add again begin at offset 0. A job that keeps its own "
-				       "offsets would skip their first records, so reset it for those.");
 	if (!compare_settings(r))
 		return false;
 	restore_advise_copy(r, present);

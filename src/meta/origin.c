@@ -156,10 +156,20 @@ static void put_end(struct bytes ends, int32_t partition, int64_t restored, int6
 	be64_put(at + sizeof(int64_t), (uint64_t)max(restored, floor));
 }
 
+/* Of a restored topic that has not recorded it. Elections have raised the epoch since, but by less than the gap. */
+static int32_t infer_first_epoch(const struct meta_topic *t)
+{
+	must(t->parts_n > 0);
+	return max(t->parts[0].leader_epoch, 0) - RESTORE_EPOCH_GAP;
+}
+
 struct meta_origin meta_note_removed(const struct meta_topic *t, const int64_t *floors, int32_t n, struct arena *arena)
 {
 	struct meta_origin origin = { t->origin.facts, allocate_ends(max(n, count_known_partitions(t)), arena) };
 
+	/* The upgrade was finalized during the download. Without an epoch, the origin would not be written. */
+	if (!meta_origin_is_recorded(&origin))
+		origin.facts.first_epoch = max(infer_first_epoch(t), 1);
 	for (int32_t p = t->parts_n; p < origin.ends.len / ORIGIN_END_BYTES; p++)
 		put_end(origin.ends, p, 0, max(meta_offset_floor(t, p), p < n ? floors[p] : 0));
 	return origin;
@@ -225,7 +235,7 @@ static struct meta_origin infer_origin(const struct meta *m, const struct meta_t
 
 	origin.facts.source_id = node->op.source_topic_id;
 	origin.facts.restored_ms = restore_is_running(&node->op) ? node->op.began_ms : node->op.ended_ms;
-	origin.facts.first_epoch = max(t->parts[0].leader_epoch, 0) - RESTORE_EPOCH_GAP;
+	origin.facts.first_epoch = infer_first_epoch(t);
 	note_operation(&origin.facts, &node->op, reported);
 	if (!reported)
 		return origin;

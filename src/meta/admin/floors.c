@@ -20,7 +20,7 @@ static bool is_led(const struct meta *m, const struct meta_part *part)
 /* Null: there is none. */
 static struct str find_obstacle(struct control *x, const struct meta_topic *t, const struct restore_backup_request *q)
 {
-	if (meta_topic_internal(q->name) || q->floors_n > t->parts_n + META_REMOVED_MAX)
+	if (meta_topic_internal(q->name) || t->parts_n == 0 || q->floors_n > t->parts_n + META_REMOVED_MAX)
 		return STR("The topic is internal, or has fewer partitions.");
 	/* A gap would take the offsets of the records that the mirror copies again. */
 	if (mirror_is_read_only(t->mirror) && !topic_is_restoring(t->mirror))

@@ -1,5 +1,6 @@
 /* topics.c - create topics and add partitions (ReplicationControlManager; traps 24-26, 104). */
 #include "base/assert.h"
+#include "base/minmax.h"
 #include "meta/admin/admin.h"
 #include "meta/admin/backup_requests.h"
 #include "meta/admin/refuse.h"
@@ -637,9 +638,14 @@ static int16_t grow_one(struct control *x, const struct create_partitions_reques
 	if (x->m->restore.present)
 		part.leader_epoch = meta_restore_first_epoch(&x->m->restore, 0);
 	for (int32_t i = 0; i < more; i++) {
-		/* Consumers may remember offsets of a partition that a restore has removed. A mirror needs those. */
-		if (!mirror_is_read_only(t->mirror))
+		/*
+		 * A restore of the topic may have removed this partition. A consumer that remembers a higher epoch or
+		 * offset would wait, or skip records. A mirror keeps its source's offsets.
+		 */
+		if (!mirror_is_read_only(t->mirror)) {
+			part.leader_epoch = max(part.leader_epoch, t->origin.facts.first_epoch);
 			part.offset_floor = meta_offset_floor(t, t->parts_n + i);
+		}
 		put_new_part(x, a->name, t->parts_n + i, part, &ids[i]);
 	}
 	return KAFKA_NONE;

@@ -28,11 +28,11 @@ def fetch_at(cluster, offset):
         return connection.call("Fetch", 11, max_wait_ms=0, min_bytes=1, topics=topics)["responses"][0]["partitions"][0]
 
 
-def first_from(cluster, offset, partition=0):
+def first_from(cluster, offset):
     """What a consumer gets that keeps its own offsets, and allows no reset."""
     consumer = Consumer({**librdkafka(cluster.bootstrap), "group.id": "own", "enable.auto.commit": False,
                          "auto.offset.reset": "error"})
-    consumer.assign([TopicPartition("orders", partition, offset)])
+    consumer.assign([TopicPartition("orders", 0, offset)])
     message = consumer.poll(scaled(60))
     consumer.close()
     return message.offset(), message.value()
@@ -83,37 +83,6 @@ def test_a_restored_topic_is_not_to_be_copied_over(tiered):
     cluster.moldau("topics", "restore", "orders")
     result = cluster.moldau(*BACK, "--at", right)
     assert "moldau produce" not in result.stdout + result.stderr
-
-
-@pytest.mark.parametrize("way", ["taken back", "deleted", "taken back twice, and erased between", "a whole cluster"])
-def test_a_partition_that_is_added_again_begins_after_its_former_end(tiered, way):
-    cluster, right, _ = with_bad_record(tiered)
-    cluster.moldau("topics", "add-partitions", "orders", "--partitions", "3")
-    cluster.moldau("produce", "orders", "--partition", "2", stdin="bad\n" * 50)
-    wait_backed_up(cluster)
-    if way == "deleted":
-        cluster.moldau("topics", "delete", "orders")
-        cluster.moldau("topics", "restore", "orders", "--at", right)
-    elif way == "a whole cluster":
-        destroy(cluster)
-        cluster = beside(tiered, cluster)
-        cluster.moldau("restore", "--force", "--at", right, "--bump-offsets", "1")
-    else:
-        assert "partitions_restart" not in differences(as_json(cluster, *BACK, "--at", right))
-    if "twice" in way:
-        cluster.moldau("topics", "delete", BACK[-1])
-        cluster.moldau("backup", "delete", "--topic", BACK[-1], "--erase")
-        wait_backed_up(cluster)
-        cluster.moldau(*BACK, "--at", now())
-    assert read(cluster, "orders") == GOOD
-    cluster.moldau("topics", "add-partitions", "orders", "--partitions", "2")
-    cluster.moldau("topics", "add-partitions", "orders", "--partitions", "4")
-    for partition in "123":
-        cluster.moldau("produce", "orders", "--partition", partition, stdin="new\n")
-    bump = int(way == "a whole cluster")
-    assert {first_from(cluster, offset, 2) for offset in (0, 20, 50)} == {(50 + bump, b"new")}
-    assert first_from(cluster, 0, 1) == (bump, b"new")
-    assert first_from(cluster, 0, 3) == (0, b"new")
 
 
 def test_a_partition_that_nobody_uses_gets_its_gap_into_the_backup(tiered):

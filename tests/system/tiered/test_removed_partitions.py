@@ -1,0 +1,113 @@
+"""A restore removes the partitions that its point lacks. Added again, they go on after their former ends."""
+
+import pathlib
+
+import pytest
+
+from harness.mirror.mirrors import call_leader
+from harness.tiered.backups import FAST, as_json, beside, destroy, produce, read, wait_backed_up
+from harness.tiered.restores import BACK, differences, hide_records, now, put_back, wait_done, wait_downloading
+from harness.tiered.tiered_cluster import TieredCluster
+
+
+@pytest.fixture
+def unfinalized():
+    """A new cluster finalizes itself, so its level is put back while it is empty."""
+    cluster = TieredCluster(brokers=2, settings=FAST)
+    cluster.start()
+    for broker in cluster.brokers.values():
+        broker.stop()
+        path = pathlib.Path(broker.log_dir, "meta.properties")
+        path.write_text(path.read_text().replace("level=9", "level=8"))
+    assert cluster.quorum.leader().q("set", "/config/features/release-level", "\udc92\x02\x08").startswith("ok")
+    cluster.start()
+    assert as_json(cluster, "upgrade", "status")["level"] == 8
+    yield cluster
+    cluster.finish()
+
+
+def grow(cluster, partitions):
+    cluster.moldau("topics", "add-partitions", "orders", "--partitions", str(partitions))
+
+
+def fill_and_grow(cluster):
+    """Returns a time at which orders had one partition. It then gets three more, of which the middle one ends at 50."""
+    cluster.create_topic("orders")
+    produce(cluster, "orders", [b"payload"])
+    wait_backed_up(cluster)
+    before = now()
+    grow(cluster, 4)
+    produce(cluster, "orders", [b"bad"] * 50, partition=2)
+    wait_backed_up(cluster)
+    return before
+
+
+def first_offsets(cluster):
+    """Of the three partitions that are added again, and of one that is new."""
+    grow(cluster, 2)
+    grow(cluster, 5)
+    for partition in range(1, 5):
+        produce(cluster, "orders", [b"new"], partition=partition)
+    return [offset for partition in range(1, 5) for offset, _ in read(cluster, "orders", partition)]
+
+
+def delete_and_restore(cluster, *options):
+    cluster.moldau("topics", "delete", "orders")
+    return as_json(cluster, "topics", "restore", "orders", *options)
+
+
+@pytest.mark.parametrize("then", ["nothing", "an erasure and a take-back", "a deletion and a restore"])
+def test_after_a_take_back(tiered, then):
+    cluster = tiered(settings=FAST)
+    report = as_json(cluster, *BACK, "--at", fill_and_grow(cluster))
+    assert "partitions_restart" not in differences(report)
+    if then != "nothing":
+        cluster.moldau("topics", "delete", "kept")
+        wait_backed_up(cluster)
+        produce(cluster, "orders", [b"later"])
+        wait_backed_up(cluster)
+    if then == "an erasure and a take-back":
+        cluster.moldau("backup", "delete", "--topic", "kept", "--erase")
+        cluster.moldau(*BACK, "--at", now())
+    if then == "a deletion and a restore":
+        delete_and_restore(cluster)
+    assert first_offsets(cluster) == [0, 50, 0, 0]
+
+
+def test_after_a_deletion_a_former_epoch_ends_before_the_gap(tiered):
+    """A consumer that validates its position would otherwise be told of no end, and be reset."""
+    cluster = tiered(settings=FAST)
+    delete_and_restore(cluster, "--at", fill_and_grow(cluster))
+    assert first_offsets(cluster) == [0, 50, 0, 0]
+    topics = [{"topic": "orders", "partitions": [{"partition": 2, "current_leader_epoch": -1, "leader_epoch": 7}]}]
+    response = call_leader(cluster, "orders", 2, "OffsetForLeaderEpoch", 3, replica_id=-1, topics=topics)
+    assert response["topics"][0]["partitions"][0]["end_offset"] == 0
+
+
+def test_a_bump_also_reaches_the_empty_ones(tiered):
+    old = tiered(settings=FAST)
+    before = fill_and_grow(old)
+    destroy(old)
+    new = beside(tiered, old)
+    new.moldau("restore", "--force", "--at", before, "--bump-offsets", "1000")
+    assert first_offsets(new) == [1000, 1050, 1000, 0]
+
+
+def test_before_the_finalization_the_restore_warns(unfinalized):
+    report = delete_and_restore(unfinalized, "--at", fill_and_grow(unfinalized))
+    assert "partitions_restart" in differences(report)
+    assert first_offsets(unfinalized) == [0, 0, 0, 0]
+
+
+def test_the_upgrade_is_finalized_during_the_download(unfinalized):
+    before = fill_and_grow(unfinalized)
+    hide_records(unfinalized, hidden := {})
+    unfinalized.moldau(*BACK, "--at", before, "--no-wait")
+    wait_downloading(unfinalized, "orders")
+    unfinalized.moldau("upgrade", "finalize")
+    for broker in unfinalized.brokers.values():
+        broker.kill()
+    put_back(hidden)
+    unfinalized.start()
+    wait_done(unfinalized)
+    assert first_offsets(unfinalized) == [0, 50, 0, 0]
