@@ -2,6 +2,7 @@
 #include "admin_command.h"
 #include "base/array.h"
 #include "cluster_admin.h"
+#include "config.h"
 #include "meta/level.h"
 #include "wire/kafka_error.h"
 #include "wire/mirror_gen.h"
@@ -62,7 +63,9 @@ static int show_status(struct kc *k, const struct cli *c)
 	if (r.error_code != KAFKA_NONE)
 		return kc_refused(what, r.error_code, r.error_message);
 	/* Before the first node is upgraded, the status is still that of the previous upgrade. */
-	if (r.newest_level < META_LEVEL_NEWEST)
+	bool has_begun = r.newest_level >= META_LEVEL_NEWEST;
+
+	if (!has_begun)
 		fputs("warning: all running nodes have an earlier release than this command\n", stderr);
 	bool finalized = r.level >= r.newest_level;
 
@@ -74,7 +77,9 @@ static int show_status(struct kc *k, const struct cli *c)
 	}
 	admin_command_print(c, render_nodes(&r), (const char *const[]){ "kind", "id", "state", "level", NULL });
 	printf("\nThe cluster is at feature level %d of %d.\n", r.level, r.newest_level);
-	if (finalized)
+	if (finalized && !has_begun)
+		puts("No node runs release " PACKAGE_VERSION " yet. There is nothing to finalize.");
+	else if (finalized)
 		puts("The upgrade is finalized.");
 	else if (r.blocker.len >= 0)
 		printf("The upgrade cannot be finalized yet. %.*s\n", (int)r.blocker.len, r.blocker.p);

@@ -8,6 +8,7 @@ import json
 import logging
 import os
 import platform
+import re
 import shutil
 import signal
 import subprocess
@@ -23,7 +24,8 @@ from harness.replicated import FATAL_LOG_TEXT
 from harness.timing import scaled
 
 TOP = Path(__file__).resolve().parents[3]
-BUNDLE = f"moldau-0-linux-{platform.machine()}.tar.gz"
+VERSION = re.search(r"AC_INIT\(\[moldau\], \[(.*)\]\)", (TOP / "configure.ac").read_text())[1]
+BUNDLE = f"moldau-{VERSION}-linux-{platform.machine()}.tar.gz"
 PRIVATE_DIRECTORIES = ("etc", "opt", "root", "usr/local/bin", "var/lib", "var/log")
 # For tests that restart many daemons at a time on few cores.
 PATIENT = "--set", "workers=1", "--set", "broker.session.timeout.ms=6000", "--set", "offsets.topic.num.partitions=3"

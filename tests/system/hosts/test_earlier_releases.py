@@ -6,7 +6,7 @@ import pytest
 
 from harness.cluster import BUILD
 from harness.isolated import isolated_with_users, sh
-from harness.machines import PATIENT, TOP, Application, World, install_all, moldau, wait_healthy
+from harness.machines import PATIENT, TOP, VERSION, Application, World, install_all, moldau, wait_healthy
 
 RELEASES = {"0.6.0": "53427912", "0.7.0": "e36c8fc1", "0.8.0": "fe7ed5b8"}
 
@@ -41,7 +41,8 @@ def set_up(world, release):
 def upgrade(hosts):
     for host in hosts:
         host.unpack_bundle()
-    assert moldau("hosts", "apply", "shop").stdout.count("Restarting moldau-broker") == 3
+    said = moldau("hosts", "apply", "shop").stdout
+    assert said.count("Restarting moldau-broker") == 3 and "moldau upgrade finalize" in said, said
 
 
 @isolated_with_users
@@ -96,8 +97,12 @@ def upgrade_one_host_and_go_back(release):
     assert "releases_differ" in moldau("health").stdout
     moldau("hosts", "apply", "shop", "--set", "message.max.bytes=2000000")
     put_programs(hosts[0], release)
-    said = moldau("hosts", "apply", "shop").stdout
+    back = moldau("hosts", "apply", "shop")
+    said = back.stdout
     assert said.count("Restarting moldau-broker") == 1 and "All 3 hosts are up to date" in said, said
+    assert f"the restarted hosts run release {release}" in back.stderr and "finalize" not in said, back
+    status = moldau("upgrade", "status").stdout
+    assert f"No node runs release {VERSION} yet" in status and "is finalized" not in status
     assert all(release in hosts[0].run(f"/proc/{pid}/exe --version").stdout for pid in hosts[0].daemons())
     world.check_logs()
 

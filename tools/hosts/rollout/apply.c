@@ -17,6 +17,7 @@
 
 #include "base/assert.h"
 #include "base/strings.h"
+#include "config.h"
 #include "decisions.h"
 #include "os/disk/fs_os.h"
 #include "outcome.h"
@@ -443,14 +444,30 @@ static void read_releases_back(struct application *a)
 	a->is_defeated |= is_for_release(a);
 }
 
+/* Hosts that have got their old bundle again restart too. Without its name, that would pass for an upgrade. */
+static void report_release(const struct application *a)
+{
+	const struct directory *d = &a->d;
+	const struct target *t = a->targets;
+
+	while (t < a->targets + a->n && !t->has_new_programs)
+		t++;
+	if (t == a->targets + a->n)
+		return;
+	const char *release = outcome_read_release(d, a->survey, t->host);
+
+	if (release && strcmp(release, PACKAGE_VERSION) != 0)
+		hosts_warn("the restarted hosts run release %s, and this command is of release %s", release,
+			   PACKAGE_VERSION);
+	else
+		hosts_say(d->cli, "When you no longer need the way back, run: moldau upgrade finalize --profile %s",
+			  d->inventory->profile);
+}
+
 static void report_outcome(const struct application *a)
 {
 	const struct directory *d = &a->d;
-	bool is_upgraded = false;
 
-	/* A host that has gone back to 0.7.0 does not report new programs itself, and has nothing to finalize. */
-	for (const struct target *t = a->targets; t < a->targets + a->n; t++)
-		is_upgraded |= t->found->has_new_programs;
 	for (int i = 0; i < a->differences.n; i++)
 		hosts_warn("%s", a->differences.v[i]);
 	if (a->is_defeated)
@@ -462,9 +479,7 @@ static void report_outcome(const struct application *a)
 		hosts_say(d->cli, "All %d hosts are up to date, and the cluster is healthy.", a->n);
 	else
 		hosts_say(d->cli, "The named hosts are up to date. For the others, leave out --host.");
-	if (is_upgraded)
-		hosts_say(d->cli, "When you no longer need the way back, run: moldau upgrade finalize --profile %s",
-			  d->inventory->profile);
+	report_release(a);
 }
 
 static void print_result(const struct directory *d, const char *plans, const struct hosts_names *differences)

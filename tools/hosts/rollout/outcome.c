@@ -250,15 +250,21 @@ static const char *read_installed_release(const struct directory *d, const struc
 	return version;
 }
 
+const char *outcome_read_release(const struct directory *d, const struct survey *survey,
+				 const struct inventory_host *host)
+{
+	const struct surveyed_host *found = survey_find(survey, host);
+
+	return found && found->version ? found->version : read_installed_release(d, host);
+}
+
 /* Two releases may have one feature level. By now, each host runs the programs that are installed there. */
 static bool have_several_versions(const struct directory *d, const struct survey *survey)
 {
 	struct hosts_names versions = { 0 };
 
 	for (int i = 0; i < d->inventory->n; i++) {
-		const struct inventory_host *host = &d->inventory->hosts[i];
-		const struct surveyed_host *found = survey_find(survey, host);
-		const char *version = found && found->version ? found->version : read_installed_release(d, host);
+		const char *version = outcome_read_release(d, survey, &d->inventory->hosts[i]);
 
 		if (version)
 			hosts_names_add(&versions, version);

@@ -21,6 +21,9 @@ void outcome_note_topics(const struct directory *d, const struct inventory_host 
 
 /* For a host whose installed release is 0.7.0, and so cannot tell: whether a daemon runs another one. */
 bool outcome_runs_other_than_0_7(const struct directory *d, const struct inventory_host *host);
+/* The release that is installed on the host. NULL: it does not tell. */
+const char *outcome_read_release(const struct directory *d, const struct survey *survey,
+				 const struct inventory_host *host);
 /* Describes how the releases of the hosts differ; NULL: all run the same one. */
 const char *outcome_compare_releases(const struct directory *d, const struct survey *survey);
 
