@@ -122,11 +122,15 @@ static void print_status(const struct describe_backup_response *r)
 	if (r->is_restoring || r->downloads_n > 0)
 		printf("A restore is not finished. Topics that are left: %d.\n", (int)r->downloads_n);
 	for (const struct describe_backup_response_deleted_topic *t = r->deleted_topics;
-	     t < array_end(r->deleted_topics, r->deleted_topics_n); t++)
+	     t < array_end(r->deleted_topics, r->deleted_topics_n); t++) {
+		/* `moldau hosts apply` creates and deletes these. A user would take them for a loss. */
+		if (str_has_prefix(t->name, STR("__moldau_check_")))
+			continue;
 		printable_line(stdout, "%.*s was deleted %s ago, and its backup stays for another %s.%s",
 			       (int)t->name.len, t->name.p, backup_duration(backup_wall_ms() - t->deleted_ms, room),
 			       backup_duration(r->retention_ms - (backup_wall_ms() - t->deleted_ms), more),
 			       t->awaits_point ? " Its last records are not in the store yet." : "");
+	}
 	for (int32_t i = 0; i < r->remains_n; i++)
 		if (r->remains[i].state == REMAINS_DISCARDED)
 			printable_line(stdout, "The erasure of %.*s waits for a complete restore point.",
