@@ -275,9 +275,10 @@ def problems_page() -> str:
 {NOTE}
 
 [`moldau health`](../recovery/troubleshooting.md#reading-moldau-health) names each problem by one of these codes, and
-so does the
-metric `moldau_problems`. A warning leaves the cluster `healthy`, and any other problem does not. In a message, N and M
-stand for the numbers of nodes or partitions, NAME for a name, and three dots for details.
+so does the metric `moldau_problems`. Only the command finds `broker_address_wrong`, `listener_unreachable`,
+`releases_differ`, `setting_overridden` and `settings_differ`, so the metric is always 0 for those. A warning leaves the
+cluster `healthy`, and any other problem does not. In a message, N and M stand for the numbers of nodes or partitions,
+NAME for a name, and three dots for details.
 {problem_sections()}"""
 
 

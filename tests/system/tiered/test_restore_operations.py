@@ -160,7 +160,9 @@ def test_a_restore_needs_the_permissions_for_what_it_does(tiered):
 
 def run_examples(cluster, blocks, time, directory):
     environment = {"PATH": f"{BUILD}:/usr/bin:/bin", **command_variables(cluster.bootstrap)}
-    (directory / "broker.conf").write_text(f"rsm.config.storage.root={cluster.store}\n")
+    (directory / "shop").mkdir(exist_ok=True)
+    for name in "broker.conf", "shop/store.conf":
+        (directory / name).write_text(f"rsm.config.storage.root={cluster.store}\n")
     for example in blocks:
         script = example.script.replace("--at 1h", f"--at {time}").replace("--keep-as", "--yes --keep-as")
         example.script = script.replace("new-broker:9092", cluster.bootstrap)
