@@ -220,6 +220,21 @@ class Load(threading.Thread):
         say(f"read back all {self.sent} records; {without_offset} were acknowledged without an offset")
 
 
+def in_container(pod):
+    """A prefix that takes the place of `kubectl exec`, which needs a kubelet."""
+    runner = pod.process.pid
+    container = Path(f"/proc/{runner}/task/{runner}/children").read_text().strip()
+    return f"nsenter -t {container} -m -n -p -r -w -S {pod.security['runAsUser']} -G {pod.security['fsGroup']}"
+
+
+def find_leader(site):
+    def find():
+        return [pod for pod in list(site.machines.pods.values()) if pod.name.startswith("moldau-control")
+                and pod.is_running() and "elected as the leader" in pod.log.read_text().rsplit("standing by")[-1]]
+    leader, = site.wait("a replica leads", find)
+    return leader
+
+
 def problems_of(cluster):
     command = [MOLDAU, "health", "--output", "json", "--bootstrap", cluster.bootstrap()]
     report = subprocess.run(command, stdout=subprocess.PIPE, text=True, timeout=300, check=False).stdout

@@ -25,19 +25,12 @@ from harness.manual import Example
 from harness.tiered.s3_mock import BUCKET, KEY_ID, REGION, ROLE_ARN, SECRET, S3Mock
 from kube import HOST, make_certificate, sh, write_kubeconfig
 from machines import CAPACITY, EXTERNAL_DNS, ZONES
-from managed import Installation, Load
+from managed import Installation, Load, find_leader, in_container
 from pod import BROKEN_IMAGE
 
 M5_LARGE = {"cpu": "1800m", "memory": "5500Mi", "pods": "29"}       # less than any cloud's Kubernetes leaves of it
 SECURE = {"EncryptionInfo": {"EncryptionInTransit": {"ClientBroker": "TLS"}},
           "ClientAuthentication": {"Sasl": {"Scram": {"Enabled": True}}}}
-
-
-def in_container(pod):
-    """A prefix that takes the place of `kubectl exec`, which needs a kubelet."""
-    runner = pod.process.pid
-    container = Path(f"/proc/{runner}/task/{runner}/children").read_text().strip()
-    return f"nsenter -t {container} -m -n -p -r -w -S {pod.security['runAsUser']} -G {pod.security['fsGroup']}"
 
 
 def run_manual(site, heading, ending="", claim=""):
@@ -69,14 +62,6 @@ def cluster(site):
 @pytest.fixture(scope="module")
 def load(site, cluster):
     return Load(site, cluster.bootstrap())
-
-
-def find_leader(site):
-    def find():
-        return [pod for pod in list(site.machines.pods.values()) if pod.name.startswith("moldau-control")
-                and pod.is_running() and "elected as the leader" in pod.log.read_text().rsplit("standing by")[-1]]
-    leader, = site.wait("a replica leads", find)
-    return leader
 
 
 def claim_names(cluster, node):
