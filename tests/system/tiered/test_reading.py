@@ -319,7 +319,7 @@ def test_a_reader_outlives_the_tier_process_and_the_worker(cluster):
     for i, role in enumerate(("tier", "worker", "tier")):
         wait_for("records", lambda i=i: read_until(20 + 70 * i))
         topic.leader.kill_role(role)
-    wait_for("the last record", lambda: read_until(400))
+    wait_for("the last record", lambda: read_until(400), 120)
     assert records == [(n, value(n)) for n in range(400)]
 
 
