@@ -100,8 +100,18 @@ void control_fence_appends(struct control *x, const struct meta_topic *present)
 	}
 }
 
+static int32_t find_highest_epoch(const struct meta_topic *t)
+{
+	int32_t highest = -1;
+
+	for (int32_t p = 0; p < t->parts_n; p++)
+		highest = max(highest, t->parts[p].leader_epoch);
+	return highest;
+}
+
+/* kept_epoch: no partition of the kept topic gets a higher leader epoch. */
 static void exchange_partition(struct control *x, const struct meta_topic *present, const struct meta_topic *restored,
-			       int32_t p)
+			       int32_t p, int32_t kept_epoch)
 {
 	struct meta_part kept = { .leader_epoch = -1 };
 
@@ -112,9 +122,12 @@ static void exchange_partition(struct control *x, const struct meta_topic *prese
 		put_partition(x, present, p, NULL);
 		return;
 	}
-	/* Clients ignore an epoch below one that they have seen, and requests by name tell the two apart by it. */
+	/*
+	 * Clients ignore an epoch below one that they have seen, and requests by name tell the two apart by it. Removed
+	 * partitions count too, because one that is added again takes its epoch from those that stay.
+	 */
 	const struct meta_part *own = &restored->parts[p];
-	struct meta_part successor = with_epoch(*own, max(own->leader_epoch, kept.leader_epoch) + 1);
+	struct meta_part successor = with_epoch(*own, max(own->leader_epoch, kept_epoch) + 1);
 
 	/* The present partition may be offline or removed, and not have reached the floor of an earlier recovery. */
 	successor.offset_floor = max(successor.offset_floor, meta_offset_floor(present, p));
@@ -155,6 +168,7 @@ void control_exchange_topics(struct control *x, const struct restore_operation *
 {
 	const struct meta_origin origin = meta_complete_origin(restored, present, op, x->now_ms, x->arena);
 	struct meta_origin kept = { .ends = { NULL, 0 } };
+	int32_t kept_epoch = find_highest_epoch(present) + 1;
 	uint32_t pairs;
 
 	/* Below feature level 9, earlier releases have to read both nodes. */
@@ -167,7 +181,7 @@ void control_exchange_topics(struct control *x, const struct restore_operation *
 	move_topic(x, present, restored, &kept, present->mirror);
 	move_topic(x, restored, present, &origin, (struct topic_mirror){ MIRROR_TOPIC_NONE, { NULL, 0 } });
 	for (int32_t p = 0; p < max(present->parts_n, restored->parts_n); p++)
-		exchange_partition(x, present, restored, p);
+		exchange_partition(x, present, restored, p, kept_epoch);
 	move_settings(x, present, restored, NULL);
 	move_settings(x, restored, present, control_renew_pause(x, restored, &pairs));
 }

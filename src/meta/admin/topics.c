@@ -637,15 +637,13 @@ static int16_t grow_one(struct control *x, const struct create_partitions_reques
 	/* Clients may remember partitions of these numbers that a restore has lost. */
 	if (x->m->restore.present)
 		part.leader_epoch = meta_restore_first_epoch(&x->m->restore, 0);
+	/* A restore of the topic may have removed them. A client that remembers a higher epoch would ignore them. */
+	if (t->origin.facts.first_epoch > 0 && !mirror_is_read_only(t->mirror))
+		part.leader_epoch = max(part.leader_epoch, t->parts[0].leader_epoch);
 	for (int32_t i = 0; i < more; i++) {
-		/*
-		 * A restore of the topic may have removed this partition. A consumer that remembers a higher epoch or
-		 * offset would wait, or skip records. A mirror keeps its source's offsets.
-		 */
-		if (!mirror_is_read_only(t->mirror)) {
-			part.leader_epoch = max(part.leader_epoch, t->origin.facts.first_epoch);
+		/* A consumer that remembers a higher offset would skip records. A mirror keeps its source's offsets. */
+		if (!mirror_is_read_only(t->mirror))
 			part.offset_floor = meta_offset_floor(t, t->parts_n + i);
-		}
 		put_new_part(x, a->name, t->parts_n + i, part, &ids[i]);
 	}
 	return KAFKA_NONE;

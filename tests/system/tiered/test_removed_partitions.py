@@ -4,9 +4,11 @@ import pathlib
 
 import pytest
 
+from harness.kafka_schema import Connection
 from harness.mirror.mirrors import call_leader
 from harness.tiered.backups import FAST, as_json, beside, destroy, produce, read, wait_backed_up
-from harness.tiered.restores import BACK, differences, hide_records, now, put_back, wait_done, wait_downloading
+from harness.tiered.restores import (BACK, describe, differences, hide_records, now, put_back, wait_done,
+                                     wait_downloading)
 from harness.tiered.tiered_cluster import TieredCluster
 
 
@@ -82,6 +84,38 @@ def test_after_a_deletion_a_former_epoch_ends_before_the_gap(tiered):
     topics = [{"topic": "orders", "partitions": [{"partition": 2, "current_leader_epoch": -1, "leader_epoch": 7}]}]
     response = call_leader(cluster, "orders", 2, "OffsetForLeaderEpoch", 3, replica_id=-1, topics=topics)
     assert response["topics"][0]["partitions"][0]["end_offset"] == 0
+
+
+def leader_epoch(cluster, partition):
+    """The highest that a broker tells, since one of them may lag."""
+    epochs = []
+    for broker in cluster.brokers.values():
+        with Connection(broker.address) as connection:
+            partitions = describe(connection, "orders")["partitions"]
+        epochs += [p["leader_epoch"] for p in partitions if p["partition_index"] == partition]
+    return max(epochs)
+
+
+def test_the_epoch_does_not_fall_after_several_take_backs(tiered):
+    """Each adds 1,000 to its point's epoch. Java's clients ignore a partition whose epoch has fallen."""
+    cluster = tiered(brokers=2, settings=FAST)
+    cluster.create_topic("orders")
+    produce(cluster, "orders", [b"payload"])
+    wait_backed_up(cluster)
+    before = now()
+    for kept in "first", "second":
+        produce(cluster, "orders", [b"later"])
+        wait_backed_up(cluster)
+        cluster.moldau("topics", "restore", "orders", "--yes", "--force", "--keep-as", kept, "--at", now())
+    grow(cluster, 2)
+    for brokers in ["1,2", "2,1"] * 3:
+        cluster.moldau("topics", "move", "orders:1", "--to", brokers)
+    former = leader_epoch(cluster, 1)
+    assert former > leader_epoch(cluster, 0) + 3, "more elections than a take-back has"
+    cluster.moldau(*BACK, "--force", "--at", before)
+    grow(cluster, 2)
+    produce(cluster, "orders", [b"new"], partition=1)
+    assert leader_epoch(cluster, 1) > former
 
 
 def test_a_bump_also_reaches_the_empty_ones(tiered):
