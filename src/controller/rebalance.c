@@ -317,8 +317,24 @@ static void report_stuck(struct rebalance *r, const struct survey_partition *p)
 	text_add(&t, " replicas a partition, and too few live brokers would be left for them");
 }
 
+/* A plan leaves out a broker that is down, so the rebalance would end with its zone as uneven as before. */
+static bool has_needed_brokers(struct rebalance *r)
+{
+	for (int32_t id = 1; id <= r->options.needed_brokers; id++) {
+		if (is_alive(&r->survey, id))
+			continue;
+		struct text t = text_open(r->progress.obstacle, sizeof r->progress.obstacle);
+
+		text_add(&t, "the plan waits for broker ");
+		text_i64(&t, id);
+		text_add(&t, ", which is down");
+		return false;
+	}
+	return true;
+}
+
 /* False: a drained broker has a partition that cannot move now. */
-static bool can_plan(struct rebalance *r)
+static bool can_drain(struct rebalance *r)
 {
 	for (const struct survey_partition *p = r->survey.partitions;
 	     p < array_end(r->survey.partitions, r->survey.partitions_n);
@@ -326,11 +342,19 @@ static bool can_plan(struct rebalance *r)
 		for (int32_t i = 0; i < p->replicas.n; i++)
 			if (is_drained(r, p->replicas.v[i]) && !is_alive(&r->survey, p->leader)) {
 				note_offline(r, p);
-				restart_survey(&r->survey, true);
-				r->replans = true;
 				return false;
 			}
 	return true;
+}
+
+/* False: it takes another survey, after a delay. */
+static bool can_plan(struct rebalance *r)
+{
+	if (has_needed_brokers(r) && can_drain(r))
+		return true;
+	restart_survey(&r->survey, true);
+	r->replans = true;
+	return false;
 }
 
 static void make_plan(struct rebalance *r)

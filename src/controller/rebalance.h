@@ -20,6 +20,7 @@ struct rebalance_options {
 	bool dry_run;			/* it ends when the plan is made */
 	const int32_t *drained;		/* broker ids; copied */
 	uint32_t drained_n;
+	int32_t needed_brokers;		/* the plan waits until the brokers with the ids from 1 to this one are alive */
 	/* Topics that a balance by numbers leaves alone; may be NULL. Not for a drain. */
 	bool (*is_excluded)(const void *ctx, struct str topic);
 	const void *ctx;

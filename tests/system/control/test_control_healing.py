@@ -11,7 +11,7 @@ from pathlib import Path
 
 from harness.cluster import children, wait_for
 from harness.control.load import PARTITIONS, Load, fill_topic, has_records
-from harness.control.operations import configure
+from harness.control.operations import begin, configure, finish
 from harness.control_plane import ControlPlane, ManagedCluster, create_request, is_running, summary, wait_until_ended
 from harness.isolated import isolated, sh
 
@@ -265,3 +265,19 @@ def test_the_store_is_restarted_and_dev_stops_the_clusters_of_a_dead_control_pla
         wait_until_ended(pids)
         plane.start()
         assert cluster.wait().info()["Tags"] == {"after": "restart"}
+
+
+@isolated
+def test_a_growth_waits_for_a_broker_that_is_being_healed():
+    """The foreign volume keeps the broker down for longer than the new ones take to start."""
+    with ControlPlane() as plane:
+        cluster = plane.create("demo")
+        cluster.create_topic("orders", 6)
+        make_foreign(cluster.volume("broker-3"))
+        growth = begin(cluster, "update_broker_count", TargetNumberOfBrokerNodes=6)
+        cluster.signal("broker-3", signal.SIGKILL)
+        finish(cluster, growth)
+
+        def count_replicas():
+            return [broker["replicas"] for broker in json.loads(cluster.moldau("brokers", "--output", "json"))]
+        wait_for("six balanced brokers", lambda: count_replicas() == [3] * 6)

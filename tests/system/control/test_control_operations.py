@@ -36,7 +36,7 @@ def test_a_cluster_grows_changes_and_shrinks_under_load():
         def is_balanced():
             replicas = [broker["replicas"] for broker in brokers(cluster)]
             return len(replicas) == 6 and max(replicas) - min(replicas) <= 1
-        wait_for("six balanced brokers", is_balanced, 120)
+        wait_for("six balanced brokers", is_balanced)
         load.wait_for_progress()
 
         pids = cluster.pids()
