@@ -67,12 +67,16 @@ static bool note_entries(struct source_topic *t, const struct backup_source *poi
 	return is_exact;
 }
 
+static struct tier_name last_point_of(const struct backup_topic *deleted)
+{
+	return (struct tier_name){ (uint64_t)deleted->last_sequence, (uint64_t)deleted->last_random };
+}
+
 static bool note_deleted_namesake(const struct backup_source *s, struct source_topic *t,
 				  const struct backup_topic *deleted, int32_t first)
 {
 	struct backup_source last = { .port = s->port, .id = s->id };
-	const struct tier_name name = { (uint64_t)deleted->last_sequence, (uint64_t)deleted->last_random };
-	bool is_exact = backup_load_snapshot(&last, name) && note_entries(t, &last, deleted, first);
+	bool is_exact = backup_load_snapshot(&last, last_point_of(deleted)) && note_entries(t, &last, deleted, first);
 
 	backup_source_release(&last);
 	return is_exact;
@@ -132,6 +136,44 @@ void restore_find_later_ends(struct backup_restore *r)
 			bump_ends(t, min(r->offset_bump, META_FLOOR_MAX));
 	}
 	backup_source_release(&newest);
+}
+
+/* -1: its last point cannot be read. */
+static int32_t find_last_epoch(const struct backup_source *s, const struct backup_topic *deleted)
+{
+	struct backup_source last = { .port = s->port, .id = s->id };
+	bool is_loaded = backup_load_snapshot(&last, last_point_of(deleted));
+	int32_t highest = -1;
+
+	for (int32_t p = 0; is_loaded && p < deleted->partitions; p++) {
+		const struct backup_entries_entry *entry = backup_find_entry(&last.entries, &deleted->id, p);
+
+		if (entry)
+			highest = max(highest, entry->leader_epoch);
+	}
+	backup_source_release(&last);
+	return highest;
+}
+
+int32_t restore_find_later_epoch(const struct backup_restore *r, const struct source_topic *t)
+{
+	struct backup_source newest = { .port = r->source.port, .id = r->source.id };
+	int32_t highest = -1;
+
+	/* The exchange of a take-back lifts the epochs, and no client remembers those of a copy. */
+	if (!r->topic || r->takes_back || !wants_gap(r))
+		return highest;
+	uint32_t topics_n = backup_load_snapshot(&newest, (struct tier_name){ 0, 0 }) ? newest.topics_n : 0;
+
+	for (uint32_t i = 0; i < topics_n; i++) {
+		const struct backup_topic *other = &newest.topics[i].stored;
+		bool is_later = other->last_sequence > 0 && (uint64_t)other->last_sequence > r->source.name.version;
+
+		if (other->deleted_ms != 0 && is_later && backup_has_had_name(other, t->stored.name))
+			highest = max(highest, find_last_epoch(&r->source, other));
+	}
+	backup_source_release(&newest);
+	return highest;
 }
 
 /* ---- the present topic ---- */

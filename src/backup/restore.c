@@ -3,6 +3,7 @@
 
 #include "backup/steps.h"
 #include "base/array.h"
+#include "base/minmax.h"
 #include "base/mutant.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
@@ -78,7 +79,8 @@ bool restore_create_topic(struct backup_restore *r, const struct source_topic *t
 	struct restore_backup_request request = {
 		.step = RESTORE_TOPIC,
 		.name = r->new_name ? str_of(r->new_name) : t->stored.name,
-		.leader_epoch = t->leader_epoch,
+		/* A client that remembers a higher epoch would ignore the leader, or be reset past new records. */
+		.leader_epoch = max(t->leader_epoch, restore_find_later_epoch(r, t)),
 		.tiers = mem_alloc((size_t)n * sizeof *request.tiers),
 		.tiers_n = n,
 	};

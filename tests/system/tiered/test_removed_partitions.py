@@ -96,7 +96,8 @@ def leader_epoch(cluster, partition):
     return max(epochs)
 
 
-def test_the_epoch_does_not_fall_after_several_take_backs(tiered):
+@pytest.mark.parametrize("then", ["a take-back", "a deletion and a restore"])
+def test_the_epoch_does_not_fall_after_several_take_backs(tiered, then):
     """Each adds 1,000 to its point's epoch. Java's clients ignore a partition whose epoch has fallen."""
     cluster = tiered(brokers=2, settings=FAST)
     cluster.create_topic("orders")
@@ -112,7 +113,10 @@ def test_the_epoch_does_not_fall_after_several_take_backs(tiered):
         cluster.moldau("topics", "move", "orders:1", "--to", brokers)
     former = leader_epoch(cluster, 1)
     assert former > leader_epoch(cluster, 0) + 3, "more elections than a take-back has"
-    cluster.moldau(*BACK, "--force", "--at", before)
+    if then == "a take-back":
+        cluster.moldau(*BACK, "--force", "--at", before)
+    else:
+        delete_and_restore(cluster, "--at", before)
     grow(cluster, 2)
     produce(cluster, "orders", [b"new"], partition=1)
     assert leader_epoch(cluster, 1) > former
