@@ -57,7 +57,7 @@ struct rebalance {
 	bool replans;			/* the next call begins a new survey, after a delay */
 	bool measures;			/* the same for the second survey of the load */
 	uint64_t checked_progress;
-	uint32_t offline_checks;
+	uint32_t offline_checks, absence_checks;
 	char error[SURVEY_ERROR_MAX];
 	struct alter_partition_reassignments_request_reassignable_topic topics[WAVE_MOVES];
 	struct alter_partition_reassignments_request_reassignable_partition partitions[WAVE_MOVES];
@@ -284,11 +284,20 @@ static void assume_stuck_targets(struct rebalance *r)
 	r->stuck_n = 0;
 }
 
+/* 0: all the expected brokers are alive. */
+static int32_t find_absent_broker(const struct rebalance *r)
+{
+	for (int32_t id = 1; id <= r->options.expected_brokers; id++)
+		if (!is_alive(&r->survey, id))
+			return id;
+	return 0;
+}
+
 static void keep_moves(struct rebalance *r, const struct planner_partition *plan)
 {
 	mem_free(r->moves);
 	r->moves = mem_alloc((r->survey.partitions_n + 1) * sizeof *r->moves);
-	r->progress = (struct rebalance_progress){ .moves = r->moves };
+	r->progress = (struct rebalance_progress){ .moves = r->moves, .absent_broker = find_absent_broker(r) };
 	r->submitted = r->offline_checks = 0;
 	for (uint32_t i = 0; i < r->survey.partitions_n; i++) {
 		const struct survey_partition *p = &r->survey.partitions[i];
@@ -317,24 +326,30 @@ static void report_stuck(struct rebalance *r, const struct survey_partition *p)
 	text_add(&t, " replicas a partition, and too few live brokers would be left for them");
 }
 
-/* A plan leaves out a broker that is down, so the rebalance would end with its zone as uneven as before. */
-static bool has_needed_brokers(struct rebalance *r)
+/*
+ * A plan leaves out a broker that is down, and its zone stays uneven. The wait ends, because new brokers may be needed
+ * most when an old one does not come back. True: the rebalance starts over, after a delay.
+ */
+static bool await_absent_broker(struct rebalance *r)
 {
-	for (int32_t id = 1; id <= r->options.needed_brokers; id++) {
-		if (is_alive(&r->survey, id))
-			continue;
-		struct text t = text_open(r->progress.obstacle, sizeof r->progress.obstacle);
+	int32_t id = find_absent_broker(r);
 
-		text_add(&t, "the plan waits for broker ");
-		text_i64(&t, id);
-		text_add(&t, ", which is down");
+	if (id == 0 || ++r->absence_checks > OFFLINE_CHECKS_MAX)
 		return false;
-	}
+	struct text t = text_open(r->progress.obstacle, sizeof r->progress.obstacle);
+
+	text_add(&t, "the plan waits for broker ");
+	text_i64(&t, id);
+	text_add(&t, ", which is down");
+	restart_survey(&r->survey, true);
+	r->replans = true;
+	/* Somebody may begin a reassignment meanwhile. A plan would count both its old replicas and its new ones. */
+	r->step = AWAIT;
 	return true;
 }
 
 /* False: a drained broker has a partition that cannot move now. */
-static bool can_drain(struct rebalance *r)
+static bool can_plan(struct rebalance *r)
 {
 	for (const struct survey_partition *p = r->survey.partitions;
 	     p < array_end(r->survey.partitions, r->survey.partitions_n);
@@ -342,19 +357,11 @@ static bool can_drain(struct rebalance *r)
 		for (int32_t i = 0; i < p->replicas.n; i++)
 			if (is_drained(r, p->replicas.v[i]) && !is_alive(&r->survey, p->leader)) {
 				note_offline(r, p);
+				restart_survey(&r->survey, true);
+				r->replans = true;
 				return false;
 			}
 	return true;
-}
-
-/* False: it takes another survey, after a delay. */
-static bool can_plan(struct rebalance *r)
-{
-	if (has_needed_brokers(r) && can_drain(r))
-		return true;
-	restart_survey(&r->survey, true);
-	r->replans = true;
-	return false;
 }
 
 static void make_plan(struct rebalance *r)
@@ -467,7 +474,7 @@ static bool describe_call(struct rebalance *r, struct survey_call *ret)
 			return true;
 		if (r->options.measure_ms > 0)
 			plan_by_load(r);
-		else if (can_plan(r))
+		else if (!await_absent_broker(r) && can_plan(r))
 			make_plan(r);
 		return false;
 	case DIAGNOSE:

@@ -20,7 +20,7 @@ struct rebalance_options {
 	bool dry_run;			/* it ends when the plan is made */
 	const int32_t *drained;		/* broker ids; copied */
 	uint32_t drained_n;
-	int32_t needed_brokers;		/* the plan waits until the brokers with the ids from 1 to this one are alive */
+	int32_t expected_brokers;	/* the plan waits about 30 s for the brokers with ids from 1 to this one */
 	/* Topics that a balance by numbers leaves alone; may be NULL. Not for a drain. */
 	bool (*is_excluded)(const void *ctx, struct str topic);
 	const void *ctx;
@@ -39,6 +39,7 @@ struct rebalance_progress {
 	uint64_t bytes, bytes_done;
 	const struct survey *survey;	/* by load: that the plan was made from, and the loads of its brokers */
 	const struct balance_load *loads;
+	int32_t absent_broker;		/* an expected one that the plan has left out; 0: none */
 	uint32_t awaited;		/* reassignments of someone else that have to finish first */
 	char obstacle[SURVEY_ERROR_MAX];	/* why nothing moves, as far as that is known; or "" */
 };

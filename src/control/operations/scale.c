@@ -37,7 +37,7 @@ static bool is_excluded(const void *cluster, struct str topic)
 static enum step_result rebalance_partitions(struct operation *op)
 {
 	const struct rebalance_options options = { .balance = true, .is_excluded = is_excluded, .ctx = op->cluster,
-						   .needed_brokers = cluster_count_brokers(op->cluster) };
+						   .expected_brokers = cluster_count_brokers(op->cluster) };
 
 	if (strcmp(spec_get_rebalancing_status(cluster_get_spec(op->cluster)), "PAUSED") != 0)
 		return step_rebalance(op, &options);

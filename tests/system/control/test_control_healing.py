@@ -281,3 +281,20 @@ def test_a_growth_waits_for_a_broker_that_is_being_healed():
         def count_replicas():
             return [broker["replicas"] for broker in json.loads(cluster.moldau("brokers", "--output", "json"))]
         wait_for("six balanced brokers", lambda: count_replicas() == [3] * 6)
+
+
+@isolated
+def test_a_growth_names_a_broker_that_stays_down():
+    """Its volume has the last copy of a partition, so it is not replaced."""
+    with ControlPlane() as plane:
+        cluster = plane.create("demo")
+        cluster.create_topic("orders", 6)
+        fill_topic(cluster, "single", replica_assignment=[[3]])
+        make_foreign(cluster.volume("broker-3"))
+        cluster.signal("broker-3", signal.SIGKILL)
+        wait_for("the healing", lambda: cluster.info()["State"] == "HEALING")
+        growth = begin(cluster, "update_broker_count", TargetNumberOfBrokerNodes=6)
+        finish(cluster, growth)
+        steps = next(op["moldau"]["steps"] for op in cluster.operations() if op["operationArn"] == growth)
+        assert "broker 3 was down and is left out" in steps[-1]["detail"]
+        assert not steps[-1]["detail"].startswith("0 of")
