@@ -72,6 +72,12 @@ static struct tier_name last_point_of(const struct backup_topic *deleted)
 	return (struct tier_name){ (uint64_t)deleted->last_sequence, (uint64_t)deleted->last_random };
 }
 
+/* A last point that is not named yet is the newest one. */
+static bool ends_before_point(const struct backup_restore *r, const struct backup_topic *topic)
+{
+	return topic->last_sequence > 0 && (uint64_t)topic->last_sequence < r->source.name.version;
+}
+
 static bool note_deleted_namesake(const struct backup_source *s, struct source_topic *t,
 				  const struct backup_topic *deleted, int32_t first)
 {
@@ -90,7 +96,7 @@ static void note_namesakes(struct backup_restore *r, struct source_topic *t, con
 {
 	for (const struct source_topic *o = newest->topics; o < array_end(newest->topics, newest->topics_n); o++) {
 		const struct backup_topic *other = &o->stored;
-		bool is_earlier = other->last_sequence > 0 && (uint64_t)other->last_sequence < r->source.name.version;
+		bool is_earlier = ends_before_point(r, other);
 
 		if (!backup_has_had_name(other, t->stored.name))
 			continue;
@@ -167,9 +173,10 @@ int32_t restore_find_later_epoch(const struct backup_restore *r, const struct so
 
 	for (uint32_t i = 0; i < topics_n; i++) {
 		const struct backup_topic *other = &newest.topics[i].stored;
-		bool is_later = other->last_sequence > 0 && (uint64_t)other->last_sequence > r->source.name.version;
 
-		if (other->deleted_ms != 0 && is_later && backup_has_had_name(other, t->stored.name))
+		if (other->deleted_ms == 0 || ends_before_point(r, other))
+			continue;
+		if (backup_has_had_name(other, t->stored.name))
 			highest = max(highest, find_last_epoch(&r->source, other));
 	}
 	backup_source_release(&newest);

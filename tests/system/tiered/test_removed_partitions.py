@@ -96,7 +96,7 @@ def leader_epoch(cluster, partition):
     return max(epochs)
 
 
-@pytest.mark.parametrize("then", ["a take-back", "a deletion and a restore"])
+@pytest.mark.parametrize("then", ["a take-back", "a deletion and a restore", "the same with no point between"])
 def test_the_epoch_does_not_fall_after_several_take_backs(tiered, then):
     """Each adds 1,000 to its point's epoch. Java's clients ignore a partition whose epoch has fallen."""
     cluster = tiered(brokers=2, settings=FAST)
@@ -113,6 +113,8 @@ def test_the_epoch_does_not_fall_after_several_take_backs(tiered, then):
         cluster.moldau("topics", "move", "orders:1", "--to", brokers)
     former = leader_epoch(cluster, 1)
     assert former > leader_epoch(cluster, 0) + 3, "more elections than a take-back has"
+    if then == "the same with no point between":
+        cluster.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=600000")
     if then == "a take-back":
         cluster.moldau(*BACK, "--force", "--at", before)
     else:
