@@ -144,19 +144,31 @@ void restore_find_later_ends(struct backup_restore *r)
 	backup_source_release(&newest);
 }
 
-/* -1: its last point cannot be read. */
-static int32_t find_last_epoch(const struct backup_source *s, const struct backup_topic *deleted)
+/* -1: the point has nothing of the topic. */
+static int32_t find_highest_epoch(const struct backup_source *point, const struct backup_topic *of)
 {
-	struct backup_source last = { .port = s->port, .id = s->id };
-	bool is_loaded = backup_load_snapshot(&last, last_point_of(deleted));
 	int32_t highest = -1;
 
-	for (int32_t p = 0; is_loaded && p < deleted->partitions; p++) {
-		const struct backup_entries_entry *entry = backup_find_entry(&last.entries, &deleted->id, p);
+	for (int32_t p = 0; p < of->partitions; p++) {
+		const struct backup_entries_entry *entry = backup_find_entry(&point->entries, &of->id, p);
 
 		if (entry)
 			highest = max(highest, entry->leader_epoch);
 	}
+	return highest;
+}
+
+/* -1: its last point cannot be read. */
+static int32_t find_last_epoch(const struct backup_source *newest, const struct backup_topic *topic)
+{
+	struct backup_source last = { .port = newest->port, .id = newest->id };
+	int32_t highest = -1;
+
+	/* The newest point may be from before the deletion. */
+	if (topic->deleted_ms == 0)
+		return find_highest_epoch(newest, topic);
+	if (backup_load_snapshot(&last, last_point_of(topic)))
+		highest = find_highest_epoch(&last, topic);
 	backup_source_release(&last);
 	return highest;
 }
@@ -174,10 +186,8 @@ int32_t restore_find_later_epoch(const struct backup_restore *r, const struct so
 	for (uint32_t i = 0; i < topics_n; i++) {
 		const struct backup_topic *other = &newest.topics[i].stored;
 
-		if (other->deleted_ms == 0 || ends_before_point(r, other))
-			continue;
-		if (backup_has_had_name(other, t->stored.name))
-			highest = max(highest, find_last_epoch(&r->source, other));
+		if (backup_has_had_name(other, t->stored.name) && !ends_before_point(r, other))
+			highest = max(highest, find_last_epoch(&newest, other));
 	}
 	backup_source_release(&newest);
 	return highest;
