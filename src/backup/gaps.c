@@ -67,24 +67,33 @@ static bool note_entries(struct source_topic *t, const struct backup_source *poi
 	return is_exact;
 }
 
-static struct tier_name last_point_of(const struct backup_topic *deleted)
-{
-	return (struct tier_name){ (uint64_t)deleted->last_sequence, (uint64_t)deleted->last_random };
-}
-
 /* A last point that is not named yet is the newest one. */
 static bool ends_before_point(const struct backup_restore *r, const struct backup_topic *topic)
 {
 	return topic->last_sequence > 0 && (uint64_t)topic->last_sequence < r->source.name.version;
 }
 
-static bool note_deleted_namesake(const struct backup_source *s, struct source_topic *t,
+/* The last point that has a topic of `newest`; NULL: it cannot be read. Release *room afterwards. */
+static const struct backup_source *load_last_point(const struct backup_source *newest, const struct backup_topic *topic,
+						   struct backup_source *room)
+{
+	const struct tier_name name = { (uint64_t)topic->last_sequence, (uint64_t)topic->last_random };
+
+	*room = (struct backup_source){ .port = newest->port, .id = newest->id };
+	/* Loaded again, the newest point could be a later one, which has nothing of a deleted topic. */
+	if (topic->deleted_ms == 0 || topic->last_sequence == 0)
+		return newest;
+	return backup_load_snapshot(room, name) ? room : NULL;
+}
+
+static bool note_deleted_namesake(const struct backup_source *newest, struct source_topic *t,
 				  const struct backup_topic *deleted, int32_t first)
 {
-	struct backup_source last = { .port = s->port, .id = s->id };
-	bool is_exact = backup_load_snapshot(&last, last_point_of(deleted)) && note_entries(t, &last, deleted, first);
+	struct backup_source room;
+	const struct backup_source *last = load_last_point(newest, deleted, &room);
+	bool is_exact = last && note_entries(t, last, deleted, first);
 
-	backup_source_release(&last);
+	backup_source_release(&room);
 	return is_exact;
 }
 
@@ -103,8 +112,8 @@ static void note_namesakes(struct backup_restore *r, struct source_topic *t, con
 		if (other->deleted_ms == 0)
 			(void)note_entries(t, newest, other, 0);
 		else if (is_earlier && other->partitions > t->stored.partitions)
-			(void)note_deleted_namesake(&r->source, t, other, t->stored.partitions);
-		else if (!is_earlier && !note_deleted_namesake(&r->source, t, other, 0))
+			(void)note_deleted_namesake(newest, t, other, t->stored.partitions);
+		else if (!is_earlier && !note_deleted_namesake(newest, t, other, 0))
 			note_estimate(r, t);
 	}
 }
@@ -144,32 +153,20 @@ void restore_find_later_ends(struct backup_restore *r)
 	backup_source_release(&newest);
 }
 
-/* -1: the point has nothing of the topic. */
-static int32_t find_highest_epoch(const struct backup_source *point, const struct backup_topic *of)
+/* -1: its last point cannot be read, or has nothing of it. */
+static int32_t find_last_epoch(const struct backup_source *newest, const struct backup_topic *topic)
 {
+	struct backup_source room;
+	const struct backup_source *last = load_last_point(newest, topic, &room);
 	int32_t highest = -1;
 
-	for (int32_t p = 0; p < of->partitions; p++) {
-		const struct backup_entries_entry *entry = backup_find_entry(&point->entries, &of->id, p);
+	for (int32_t p = 0; last && p < topic->partitions; p++) {
+		const struct backup_entries_entry *entry = backup_find_entry(&last->entries, &topic->id, p);
 
 		if (entry)
 			highest = max(highest, entry->leader_epoch);
 	}
-	return highest;
-}
-
-/* -1: its last point cannot be read. */
-static int32_t find_last_epoch(const struct backup_source *newest, const struct backup_topic *topic)
-{
-	struct backup_source last = { .port = newest->port, .id = newest->id };
-	int32_t highest = -1;
-
-	/* The newest point may be from before the deletion. */
-	if (topic->deleted_ms == 0)
-		return find_highest_epoch(newest, topic);
-	if (backup_load_snapshot(&last, last_point_of(topic)))
-		highest = find_highest_epoch(&last, topic);
-	backup_source_release(&last);
+	backup_source_release(&room);
 	return highest;
 }
 
@@ -178,8 +175,8 @@ int32_t restore_find_later_epoch(const struct backup_restore *r, const struct so
 	struct backup_source newest = { .port = r->source.port, .id = r->source.id };
 	int32_t highest = -1;
 
-	/* The exchange of a take-back lifts the epochs, and no client remembers those of a copy. */
-	if (!r->topic || r->takes_back || !wants_gap(r))
+	/* No client remembers the epochs of a copy or of a new cluster. */
+	if (!r->topic || !wants_gap(r))
 		return highest;
 	uint32_t topics_n = backup_load_snapshot(&newest, (struct tier_name){ 0, 0 }) ? newest.topics_n : 0;
 

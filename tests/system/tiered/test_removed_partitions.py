@@ -96,7 +96,8 @@ def leader_epoch(cluster, partition):
     return max(epochs)
 
 
-@pytest.mark.parametrize("then", ["a take-back", "a deletion and a restore", "the same with no point between"])
+@pytest.mark.parametrize("then", ["a take-back", "a deletion and a restore", "the same with no point between",
+                                  "a new topic and a take-back"])
 def test_the_epoch_does_not_fall_after_several_take_backs(tiered, then):
     """Each adds 1,000 to its point's epoch. Java's clients ignore a partition whose epoch has fallen."""
     cluster = tiered(brokers=2, settings=FAST)
@@ -115,13 +116,16 @@ def test_the_epoch_does_not_fall_after_several_take_backs(tiered, then):
     assert former > leader_epoch(cluster, 0) + 3, "more elections than a take-back has"
     if then == "the same with no point between":
         cluster.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=600000")
-    if then == "a take-back":
+    if then == "a new topic and a take-back":
+        cluster.moldau("topics", "delete", "orders")
+        cluster.create_topic("orders")
+    if then.endswith("take-back"):
         cluster.moldau(*BACK, "--force", "--at", before)
     else:
         delete_and_restore(cluster, "--at", before)
     grow(cluster, 2)
     produce(cluster, "orders", [b"new"], partition=1)
-    assert leader_epoch(cluster, 1) > former
+    assert leader_epoch(cluster, 1) > former + 900
 
 
 def test_a_bump_also_reaches_the_empty_ones(tiered):
