@@ -319,6 +319,20 @@ static void taken(struct job *j, int64_t zxid)
 	a->waiting = j;
 }
 
+/* Of the image that shows all that this agent knows. */
+static int64_t known_zxid(const struct agent *a)
+{
+	return a->dirty ? a->m->zxid : a->image_zxid;
+}
+
+static bool has_only_checks(const struct control *x)
+{
+	for (uint32_t i = 0; i < x->ops_n; i++)
+		if (x->ops[i].kind != META_CHECK)
+			return false;
+	return true;
+}
+
 static void on_committed(void *ctx, int err, int64_t zxid, const struct q_op_result *v, uint32_t n)
 {
 	struct job *j = ctx;
@@ -333,7 +347,8 @@ static void on_committed(void *ctx, int err, int64_t zxid, const struct q_op_res
 		j->retry_us = agent_now_us(a) + RETRY_US;
 		return;
 	}
-	taken(j, zxid);
+	/* No change follows such a batch. In a quiet cluster its response would wait until the deadline, and fail. */
+	taken(j, has_only_checks(&j->x) ? known_zxid(a) : zxid);
 }
 
 /* A batch of which nobody could tell was taken after all: to decide again would find our own work in the way. */
@@ -455,7 +470,7 @@ static bool go_on(struct job *j)
 	if (!over && j->api->key == KAFKA_INIT_PRODUCER_ID && !agent_has_producer_id(a))
 		return false;
 	if (!over && was_taken(j)) {
-		taken(j, a->dirty ? a->m->zxid : a->image_zxid);
+		taken(j, known_zxid(a));
 		return true;
 	}
 	if (!over)

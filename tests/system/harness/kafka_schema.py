@@ -80,7 +80,8 @@ def load_apis(paths):
 
 
 APIS = load_apis(glob.glob(SCHEMAS))
-ALL_APIS = {**APIS, **load_apis(glob.glob(SCHEMAS.replace("kafka/*.wire", "mirror*.wire")))}  # with Moldau's own
+OWN_SCHEMAS = [path for name in ("mirror*", "backup") for path in glob.glob(SCHEMAS.replace("kafka/*", name))]
+ALL_APIS = {**APIS, **load_apis(OWN_SCHEMAS)}
 
 
 def varint(n):

@@ -20,6 +20,7 @@ from harness.tiered.restores import BACK, GOOD, delete_records_below, difference
 from harness.timing import scaled
 
 OUT_OF_RANGE = 1
+RESTORE_FLOORS = 9
 
 
 def fetch_at(cluster, offset):
@@ -172,6 +173,15 @@ def test_a_lost_partition_goes_on_after_what_the_groups_and_the_backup_know(tier
         wait_backed_up(cluster)
         assert "earlier_loss" in differences(as_json(cluster, "topics", "restore", "orders", "--as", "copy"))
         assert read(cluster, "copy") == [(expected, b"new")]
+
+
+def test_floors_that_need_no_change_are_confirmed_in_a_quiet_cluster(tiered):
+    """A second `accept-loss` sends such a request. No change of the metadata follows it."""
+    cluster = tiered()
+    cluster.create_topic("orders")
+    with Connection(cluster.bootstrap) as connection:
+        for _ in range(3):
+            assert connection.call("RestoreBackup", 0, step=RESTORE_FLOORS, name="orders")["error_code"] == 0
 
 
 def test_groups_count_that_went_offline_with_the_lost_broker(tiered):
