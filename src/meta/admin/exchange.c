@@ -13,6 +13,15 @@
 
 typedef struct create_topics_request_creatable_replica_assignment assignment;
 
+static int32_t find_highest_epoch(const struct meta_topic *t)
+{
+	int32_t highest = -1;
+
+	for (int32_t p = 0; p < t->parts_n; p++)
+		highest = max(highest, t->parts[p].leader_epoch);
+	return highest;
+}
+
 /* ---- beside ---- */
 
 static assignment copy_assignment(struct control *x, const struct meta_part *from, int32_t partition)
@@ -33,6 +42,13 @@ void control_create_beside(struct control *x, struct str final_name, struct crea
 
 	x->final_name = final_name;
 	if (present && present->parts_n > 0) {
+		int32_t present_epoch = min(find_highest_epoch(present), INT32_MAX / 2);
+
+		/*
+		 * The backup may not know the present topic yet. If the restored records got one of its epochs, a
+		 * consumer would keep its position, and skip those that it has not read.
+		 */
+		x->new_leader_epoch = max(x->new_leader_epoch, present_epoch + RESTORE_EPOCH_MARGIN);
 		placed.num_partitions = -1;
 		placed.replication_factor = -1;
 		placed.assignments_n = plan.num_partitions;
@@ -98,15 +114,6 @@ void control_fence_appends(struct control *x, const struct meta_topic *present)
 
 		put_partition(x, present, p, &part);
 	}
-}
-
-static int32_t find_highest_epoch(const struct meta_topic *t)
-{
-	int32_t highest = -1;
-
-	for (int32_t p = 0; p < t->parts_n; p++)
-		highest = max(highest, t->parts[p].leader_epoch);
-	return highest;
 }
 
 /* kept_epoch: no partition of the kept topic gets a higher leader epoch. */

@@ -5,7 +5,10 @@
 #include "meta/admin/admin.h"
 #include "meta/origin.h"
 
-/* Creates the topic that is to be called final_name, if possible on the brokers of the one that has that name. */
+/*
+ * Creates the topic that is to be called final_name, with leader epochs above those of the one that has that name, and
+ * if possible on its brokers.
+ */
 void control_create_beside(struct control *x, struct str final_name, struct create_topics_request_creatable_topic plan,
 			   struct create_topics_response *ret);
 /* Why the two cannot be exchanged at the moment; null: they can. */

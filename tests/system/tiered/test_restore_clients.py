@@ -285,6 +285,25 @@ def test_a_former_leader_epoch_ends_where_the_two_topics_differ(tiered):
     assert epoch_end(cluster, first_epoch) == 0
 
 
+@pytest.mark.parametrize("is_deleted", [False, True], ids=["taken back", "deleted"])
+def test_a_restore_that_is_repeated_before_the_next_point_skips_no_restored_record(tiered, is_deleted):
+    cluster, earlier, later = with_bad_record(tiered)
+    # From here on the epochs in the backup are ahead of the clock, which no longer tells two restores apart.
+    cluster.moldau(*BACK, "--at", later)
+    produce(cluster, "orders", [b"new"])
+    wait_backed_up(cluster)
+    cluster.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=600000")
+    cluster.moldau("topics", "restore", "orders", "--yes", "--keep-as", "kept-2", "--at", earlier)
+    former_epoch = leader_epoch(cluster)
+    if is_deleted:
+        cluster.moldau("topics", "delete", "orders")
+        cluster.moldau("topics", "restore", "orders", "--at", later)
+    else:
+        cluster.moldau("topics", "restore", "orders", "--yes", "--keep-as", "kept-3", "--at", later)
+    assert values(cluster, "orders") == [b"payload"] * 2 + [b"bad payload"]
+    assert epoch_end(cluster, former_epoch) == 0
+
+
 def test_a_topic_keeps_its_origin_when_the_operation_is_forgotten(tiered):
     cluster, right, _ = with_bad_record(tiered)
     former_id, former_epoch = topic_id(cluster, "orders"), leader_epoch(cluster)
