@@ -6,6 +6,7 @@
 #include "base/mutant.h"
 #include "base/text.h"
 #include "base/vector.h"
+#include "meta/clock.h"
 
 struct meta_operations {
 	struct meta_operation **v;	/* few, and in no order */
@@ -21,6 +22,11 @@ const char *restore_state_name(const struct restore_operation *op)
 	if (!restore_is_running(op))
 		return "failed";
 	return op->error.len > 0 ? "retrying" : "running";
+}
+
+int32_t meta_restored_epoch(int32_t base_epoch, int64_t now_ms)
+{
+	return meta_lift_epoch(clamp(base_epoch, 0, INT32_MAX / 2), now_ms) + RESTORE_EPOCH_MARGIN;
 }
 
 bool restore_decode_operation(struct bytes message, struct restore_operation *ret)

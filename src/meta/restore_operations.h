@@ -46,6 +46,8 @@ static inline bool restore_is_running(const struct restore_operation *op)
 
 /* "running", "retrying", "done", "failed" or "cancelled". */
 const char *restore_state_name(const struct restore_operation *op);
+/* The first leader epoch of a restored topic, which is far above both base_epoch and the clock's. */
+int32_t meta_restored_epoch(int32_t base_epoch, int64_t now_ms);
 /* *ret points into the message. */
 bool restore_decode_operation(struct bytes message, struct restore_operation *ret);
 /* name empty: that of the whole cluster. The result is in `room`. */

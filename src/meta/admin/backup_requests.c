@@ -587,7 +587,7 @@ static void restore_topic(struct control *x, const struct restore_backup_request
 
 	x->new_mirrors = &lock;
 	x->new_topic_id = adopts || undeletes ? &topic.id : NULL;
-	x->new_leader_epoch = meta_lift_epoch(max(q->leader_epoch, 0), x->now_ms) + RESTORE_EPOCH_MARGIN;
+	x->new_leader_epoch = meta_restored_epoch(q->leader_epoch, x->now_ms);
 	if (node && node->op.takes_back)
 		control_create_beside(x, node->op.name, plan, &created);
 	else

@@ -42,13 +42,12 @@ void control_create_beside(struct control *x, struct str final_name, struct crea
 
 	x->final_name = final_name;
 	if (present && present->parts_n > 0) {
-		int32_t present_epoch = min(find_highest_epoch(present), INT32_MAX / 2);
+		int32_t present_epoch = find_highest_epoch(present);
 
-		/*
-		 * The backup may not know the present topic yet. If the restored records got one of its epochs, a
-		 * consumer would keep its position, and skip those that it has not read.
-		 */
-		x->new_leader_epoch = max(x->new_leader_epoch, present_epoch + RESTORE_EPOCH_MARGIN);
+		/* BACKUP-23: the backup may not know the present topic yet. */
+		if (x->new_leader_epoch <= present_epoch)
+			x->new_leader_epoch = meta_restored_epoch(present_epoch, x->now_ms);
+
 		placed.num_partitions = -1;
 		placed.replication_factor = -1;
 		placed.assignments_n = plan.num_partitions;

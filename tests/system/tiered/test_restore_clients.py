@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+import time
 
 import pytest
 from confluent_kafka import Consumer
@@ -302,6 +303,22 @@ def test_a_restore_that_is_repeated_before_the_next_point_skips_no_restored_reco
         cluster.moldau("topics", "restore", "orders", "--yes", "--keep-as", "kept-3", "--at", later)
     assert values(cluster, "orders") == [b"payload"] * 2 + [b"bad payload"]
     assert epoch_end(cluster, former_epoch) == 0
+
+
+def test_with_backups_off_the_clock_tells_restores_apart(tiered):
+    """Nothing records the epoch of the deleted topic, so no restore before it may have gone further ahead."""
+    cluster, earlier, later = with_bad_record(tiered)
+    cluster.moldau(*BACK, "--at", later)
+    produce(cluster, "orders", [b"new"])
+    wait_backed_up(cluster)
+    cluster.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=0")
+    time.sleep(4)       # each second adds an epoch, and an exchange adds up to three
+    cluster.moldau("topics", "restore", "orders", "--yes", "--keep-as", "kept-2", "--at", earlier)
+    former_epoch = leader_epoch(cluster)
+    time.sleep(4)
+    cluster.moldau("topics", "delete", "orders")
+    cluster.moldau("topics", "restore", "orders", "--at", later)
+    assert leader_epoch(cluster) > former_epoch and epoch_end(cluster, former_epoch) == 0
 
 
 def test_a_topic_keeps_its_origin_when_the_operation_is_forgotten(tiered):
