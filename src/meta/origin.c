@@ -88,35 +88,48 @@ static bool restores_former_topic(const struct restore_operation *op)
 	return op->at_ms <= 0 && op->until_ms <= 0;
 }
 
-/* NULL: the operation has no report yet. */
-static const struct restore_report_topic *find_reported_topic(const struct restore_operation *op, struct arena *arena)
+struct reported_source {
+	const struct restore_report_topic *topic;	/* NULL: the operation has no report yet */
+	int64_t point_ms;
+};
+
+static struct reported_source find_reported_source(const struct restore_operation *op, struct arena *arena)
 {
+	const struct reported_source none = { .topic = NULL };
 	struct restore_report report;
 
 	if (op->report.len <= 0)
-		return NULL;
+		return none;
 	if (wire_decode(&wire_restore_report, 0, op->report.p, (size_t)op->report.len, arena, &report) != OK)
-		return NULL;
+		return none;
 	for (int32_t i = 0; i < report.topics_n; i++)
 		if (report.topics[i].is_selected)
-			return &report.topics[i];
-	return NULL;
+			return (struct reported_source){ &report.topics[i], report.time_ms };
+	return none;
 }
 
-/* reported may be NULL. */
+/* BACKUP-23: no topic that was restored under the name after the point has a lower leader epoch. */
+static int32_t find_lowest_later_epoch(int32_t point_epoch, int64_t point_ms)
+{
+	return max(point_epoch + 1, meta_restored_epoch(0, point_ms));
+}
+
 static void note_operation(struct topic_origin *facts, const struct restore_operation *op,
-			   const struct restore_report_topic *reported)
+			   struct reported_source source)
 {
 	if (op->takes_back)
 		facts->kept_id = op->former_id;
-	if (!reported || !restores_former_topic(op))
+	if (!source.topic || !restores_former_topic(op))
 		return;
-	int32_t epoch = clamp(reported->leader_epoch, 0, INT32_MAX - RESTORE_EPOCH_GAP);
+	int32_t epoch = clamp(source.topic->leader_epoch, 0, INT32_MAX - RESTORE_EPOCH_GAP);
 
 	/* A lower epoch is from before an earlier restore. Its consumer would skip what was written after that one. */
 	facts->shared_from = epoch - RESTORE_EPOCH_GAP + 1;
 	/* A higher one is from a later restore, in which a truncation must not be hidden. */
 	facts->shared_below = epoch + RESTORE_EPOCH_GAP;
+	/* With backups off, a restored topic comes and goes without a point. Its consumer would skip these records. */
+	if (uuid_is_zero(&op->former_id))
+		facts->shared_below = min(facts->shared_below, find_lowest_later_epoch(epoch, source.point_ms));
 }
 
 /* The partitions that the topic has, or that a restore has removed from it. */
@@ -202,7 +215,7 @@ struct meta_origin meta_complete_origin(const struct meta_topic *t, const struct
 	}
 	if (op) {
 		origin.facts.restored_ms = now_ms;
-		note_operation(&origin.facts, op, find_reported_topic(op, arena));
+		note_operation(&origin.facts, op, find_reported_source(op, arena));
 	}
 	return origin;
 }
@@ -231,12 +244,13 @@ static struct meta_origin infer_origin(const struct meta *m, const struct meta_t
 
 	if (!node || !uuid_eq(&node->op.new_id, &t->id) || t->parts_n == 0)
 		return origin;
-	const struct restore_report_topic *reported = find_reported_topic(&node->op, arena);
+	const struct reported_source source = find_reported_source(&node->op, arena);
+	const struct restore_report_topic *reported = source.topic;
 
 	origin.facts.source_id = node->op.source_topic_id;
 	origin.facts.restored_ms = restore_is_running(&node->op) ? node->op.began_ms : node->op.ended_ms;
 	origin.facts.first_epoch = infer_first_epoch(t);
-	note_operation(&origin.facts, &node->op, reported);
+	note_operation(&origin.facts, &node->op, source);
 	if (!reported)
 		return origin;
 	origin.ends = allocate_ends(reported->ends_n, arena);

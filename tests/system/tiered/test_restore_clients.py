@@ -321,6 +321,26 @@ def test_with_backups_off_the_clock_tells_restores_apart(tiered):
     assert leader_epoch(cluster) > former_epoch and epoch_end(cluster, former_epoch) == 0
 
 
+@pytest.mark.parametrize("is_deleted", [False, True], ids=["taken back", "deleted"])
+def test_a_consumer_of_a_restored_topic_that_got_no_point_skips_no_record_of_the_one_before(tiered, is_deleted):
+    cluster, earlier, later = with_bad_record(tiered)
+    cluster.moldau(*BACK, "--at", later)
+    produce(cluster, "orders", [b"new"])
+    wait_backed_up(cluster)
+    backed_up_epoch = leader_epoch(cluster)
+    if is_deleted:
+        delete_orders(cluster)
+    cluster.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=0")
+    time.sleep(4)       # each second adds an epoch, and an exchange adds up to three
+    options = [] if is_deleted else ["--yes", "--keep-as", "kept-2"]
+    cluster.moldau("topics", "restore", "orders", *options, "--at", earlier)
+    unknown_epoch = leader_epoch(cluster)
+    cluster.moldau("topics", "delete", "orders")
+    cluster.moldau("topics", "restore", "orders")
+    assert values(cluster, "orders") == [b"payload"] * 2 + [b"bad payload", b"new"]
+    assert (epoch_end(cluster, unknown_epoch), epoch_end(cluster, backed_up_epoch)) == (0, 4)
+
+
 def test_a_topic_keeps_its_origin_when_the_operation_is_forgotten(tiered):
     cluster, right, _ = with_bad_record(tiered)
     former_id, former_epoch = topic_id(cluster, "orders"), leader_epoch(cluster)
