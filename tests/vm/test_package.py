@@ -104,13 +104,14 @@ def test_the_tour_of_the_readme(guest):
     Path("data/aws.env").write_text(guest.run(f"cat {CONTROL}/aws.env"))
     ssh = shlex.join(guest.ssh)
     in_guest = f'kcat() {{ {ssh} kcat -m 120 "$@"; }}; kill() {{ {ssh} kill "$@"; }}; cat() {{ {ssh} cat "$@"; }}\n'
-    kill = kill.replace("build/moldau", f"{ssh} moldau").replace("data/control", CONTROL)
+    in_guest += f'moldau() {{ {ssh} ". {CONTROL}/aws.env;" moldau "$@"; }}\n'
+    steps = (create + kill).replace("build/moldau", "moldau").replace("data/control", CONTROL)
 
     def run(script):
         return subprocess.run(["sh", "-ec", script], env={**os.environ, **OFFLINE_AWS}, stdin=subprocess.DEVNULL,
                               stdout=subprocess.PIPE, text=True, timeout=PATIENCE_S, check=True).stdout
     healed = f"until {ask.strip()} | grep -q CATCH_UP; do sleep 2; done\n"
-    output = run(in_guest + create + kill + healed + ask)
+    output = run(in_guest + steps + healed + ask)
     assert "2000" in output.splitlines()
     assert "DETECT: broker-2 exited on signal 9" in output and "ATTACH_VOLUME: old volume reused" in output
     assert_records(guest, wait_until_active(guest, "demo"))
