@@ -125,8 +125,10 @@ class Row:
         if rows.volume_type:
             megabytes, timeout_s = LIMITED_S * rows.volume_type.mb_per_s, LIMITED_TIMEOUT_S
             java_mb_per_s = LIMITED_JAVA_SHARE * rows.volume_type.mb_per_s
-        with start_cluster(self.work.make_system(rows.directory, build), self.work, rows.volume_type) as system, \
-                contextlib.ExitStack() as preparation:
+        cluster = self.work.make_system(rows.directory, build)
+        # The check for damage after a start raises the budget's rate, and would hide work that cannot raise it itself.
+        cluster.settings["log.scrub.bytes.per.second"] = "0"
+        with start_cluster(cluster, self.work, rows.volume_type) as system, contextlib.ExitStack() as preparation:
             for topic, partitions in TOPICS.items():
                 system.create_topics([topic], partitions, {"min.insync.replicas": "2"})
             system.wait_healthy(sum(TOPICS.values()))
