@@ -68,14 +68,6 @@ static inline uint64_t budget_pay_to_keep_up(struct budget *b, uint64_t bytes, u
 
 	if (by_budget_us < by_producers_us)
 		return budget_pay(b, bytes, now_us);
-	/*
-	 * A single thread always finds the producers' rate quicker than a lower budget. It would leave the budget
-	 * unused, which then never rises. So an idle budget takes the piece, without a wait.
-	 */
-	if (atomic_load(&b->paid_until_us) <= now_us) {
-		(void)budget_pay(b, bytes, now_us);
-		return 0;
-	}
 	return budget_charge(&b->keeping_up_until_us, producers, bytes, now_us);
 }
 

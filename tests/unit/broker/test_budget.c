@@ -99,43 +99,6 @@ Test(budget, uploads_get_the_producers_rate_and_the_budget)
 	cr_assert(last_us > 900000 && last_us <= 1000000, "%lu", last_us);
 }
 
-/* As compaction does, it waits for each payment before it makes the next. Returns the bytes that it has moved. */
-static uint64_t keep_up_alone(struct budget *b, uint64_t seconds)
-{
-	const uint64_t began_us = 100000000;
-	uint64_t moved = 0;
-
-	for (uint64_t now_us = began_us; now_us < began_us + seconds * 1000000;) {
-		uint64_t bytes = budget_piece(b, MB);
-
-		now_us += budget_pay_to_keep_up(b, bytes, now_us);
-		moved += bytes;
-	}
-	return moved;
-}
-
-Test(budget, a_single_thread_that_keeps_up_uses_the_budget_too)
-{
-	struct budget b = { .bytes_per_s = MB, .piece_bytes = 50000, .producer_bytes_per_s = 3 * MB };
-	uint64_t moved = keep_up_alone(&b, 10);
-	uint64_t spent = b.spent_bytes;
-
-	cr_assert(moved > 39 * MB && moved < 41 * MB, "%lu", moved);
-	cr_assert(spent > 9 * MB && spent < 11 * MB, "%lu", spent);
-}
-
-Test(budget, a_debt_of_other_work_does_not_delay_a_thread_that_keeps_up)
-{
-	struct budget b = { .bytes_per_s = MB, .piece_bytes = 50000, .producer_bytes_per_s = 3 * MB };
-
-	b.paid_until_us = UINT64_MAX / 2;
-	uint64_t moved = keep_up_alone(&b, 10);
-	uint64_t spent = b.spent_bytes;
-
-	cr_assert(moved > 29 * MB && moved < 31 * MB, "%lu", moved);
-	cr_assert_eq(spent, 0);
-}
-
 Test(budget, quick_commits_do_not_hide_syncs_that_take_a_second)
 {
 	run(10, 8 * MB, 0);
