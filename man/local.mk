@@ -1,7 +1,7 @@
 dist_man_MANS += %D%/moldau.1 %D%/moldau-dev.1 %D%/moldau-topics.1 %D%/moldau-produce.1 \
 	%D%/moldau-consume.1 %D%/moldau-groups.1 %D%/moldau-log.1 %D%/moldau-quorum.1 %D%/moldau-broker.8 %D%/moldau-quorum.8 \
 	%D%/moldau-quorum.conf.5 %D%/moldau-clusters.1 %D%/moldau-access-keys.1 %D%/moldau-control.8
-dist_man_MANS += %D%/moldau-console.1 %D%/moldau-roles.1 %D%/moldau-ca.1 %D%/moldau-channels.1
+dist_man_MANS += %D%/moldau-console.1 %D%/moldau-roles.1 %D%/moldau-ca.1 %D%/moldau-relay.1 %D%/moldau-channels.1
 # Made from the list of settings.
 man_MANS = %D%/moldau-broker.conf.5
 CLEANFILES += %D%/moldau-broker.conf.5

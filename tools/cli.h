@@ -142,6 +142,7 @@ int cmd_users(int argc, char **argv);
 int cmd_quotas(int argc, char **argv);
 int cmd_quorum(int argc, char **argv);
 int cmd_profile(int argc, char **argv);
+int cmd_relay(int argc, char **argv);
 int cmd_log(int argc, char **argv);
 
 #endif

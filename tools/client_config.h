@@ -30,6 +30,9 @@
 #define REGISTRY_TOKEN "bearer.auth.token"
 #define REGISTRY_CA "schema.registry.ssl.ca.location"
 
+#define PROXY_COMMAND "MOLDAU_PROXY_COMMAND"	/* an environment variable */
+
+struct access_requests;
 struct tls_os;
 
 struct client_config {
@@ -39,6 +42,7 @@ struct client_config {
 	const char *client_id;		/* NULL: not set */
 	char name[256];			/* "the cluster shop", "the profile legacy"; "": it is known by its address */
 	int scram_port_offset;		/* from a managed cluster's IAM listener, if used, to its SCRAM listener */
+	struct access_requests *through_control_plane;	/* NULL: requests go to the brokers; kc_close() frees it */
 
 	struct tls_settings tls_settings;
 	enum sasl_mechanism mechanism;

@@ -10,7 +10,9 @@
 #include "os/crypto/tls_os.h"
 #include "os/log_os.h"
 #include "os/net/net_os.h"
+#include "os/net/proxy_os.h"
 #include "profile/destination.h"
+#include "tools/control/access_requests.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
@@ -166,6 +168,10 @@ int kc_route(struct kc *k, struct kafka_route *route, enum kc_retry retry, int16
 
 int kc_call(struct kc *k, int32_t node, int16_t key, int version_max, const void *request, void *response)
 {
+	if (k->config.through_control_plane) {
+		k->failure = (struct kafka_failure){ .was_open = true };
+		return access_requests_call(k->config.through_control_plane, node, key, request, kc_arena(k), response);
+	}
 	struct kafka_route route = { node == KC_ANY ? KAFKA_ROUTE_ANY : KAFKA_ROUTE_BROKER, .node = node };
 	int16_t code;
 	int err = kc_route(k, &route, KC_NO_RETRY, key, version_max, request, response, &code);
@@ -261,6 +267,11 @@ static void report_unreachable(const struct kc *k, int err)
 		 is_refused ? k->failure.refusal : err == E_NOENT ? "no such host" :
 		 err != E_CLOSED ? err_text(err) :
 		 k->failure.was_open ? "it closed the connection" : "connection refused");
+	if (cli_variable(PROXY_COMMAND) && err != E_PERM) {
+		cli_error(what, "the connection goes through the command of " PROXY_COMMAND,
+			  "Correct that command, or unset the variable to connect directly.");
+		return;
+	}
 	if (k->config.name[0]) {
 		char origin[sizeof k->config.name + 32];
 
@@ -298,7 +309,8 @@ static int reach_any_broker(struct kc *k)
 	return err;
 }
 
-static struct kc *open_client(const struct cli *c, bool keeps_own_id)
+static struct kc *open_client(const struct cli *c, void (*resolve)(const struct cli *, struct client_config *),
+			      bool keeps_own_id)
 {
 	static const struct kafka_client_security security = { get_tls, get_credential, NULL };
 	const char *env = getenv("MOLDAU_BOOTSTRAP");
@@ -306,7 +318,7 @@ static struct kc *open_client(const struct cli *c, bool keeps_own_id)
 
 	k->next = opened;
 	opened = k;
-	destination_resolve(c, &k->config);
+	resolve(c, &k->config);
 	if (keeps_own_id)
 		k->config.client_id = NULL;
 	k->timeout_ms = (int)cli_number(c, "timeout", 30, 1, 3600) * 1000;
@@ -318,12 +330,15 @@ static struct kc *open_client(const struct cli *c, bool keeps_own_id)
 	k->wakeup = (struct loop_timer){ .fire = on_wakeup, .user = k };
 	k->loop = loop_os_new();
 	k->net = net_os_new(k->loop, RECEIVE_BYTES_MAX);
+	proxy_os_use(k->net, cli_variable(PROXY_COMMAND));
 	net_os_wait_for_peers(k->net);
 	net_os_patience(k->net, (uint64_t)k->timeout_ms + 1000, (uint64_t)k->timeout_ms + 1000);
 	k->cluster = kafka_cluster_new(&(struct kafka_client_options){
 		k->net, loop_os_port(k->loop), clock_os(), k->config.client_id ? k->config.client_id : CLIENT_ID,
 		RESPONSE_BYTES_MAX, &security, &k->config }, str_of(bootstrap));
 	kafka_cluster_check_identities(k->cluster);
+	if (k->config.through_control_plane)
+		return k;
 	int err = reach_any_broker(k);
 
 	if (err == OK)
@@ -335,12 +350,17 @@ static struct kc *open_client(const struct cli *c, bool keeps_own_id)
 
 struct kc *kc_open(const struct cli *c)
 {
-	return open_client(c, false);
+	return open_client(c, destination_resolve, false);
 }
 
 struct kc *kc_open_with_own_id(const struct cli *c)
 {
-	return open_client(c, true);
+	return open_client(c, destination_resolve, true);
+}
+
+struct kc *kc_open_for_access(const struct cli *c)
+{
+	return open_client(c, destination_resolve_for_access, false);
 }
 
 void kc_close(struct kc *k)
@@ -350,6 +370,7 @@ void kc_close(struct kc *k)
 	if (k->storage.frame)
 		k->net->calls->frame_free(k->net, k->storage.frame);
 	arena_release(&k->storage.arena);
+	access_requests_free(k->config.through_control_plane);
 	client_config_release(&k->config);
 }
 
@@ -377,7 +398,8 @@ int32_t kc_patience_ms(const struct kc *k)
 
 int kc_version(struct kc *k, int16_t key, int want)
 {
-	int served = kafka_cluster_version(k->cluster, key);
+	int served = k->config.through_control_plane ? access_requests_version(key) :
+						       kafka_cluster_version(k->cluster, key);
 
 	return served < want ? served : want;
 }

@@ -38,6 +38,11 @@ enum kc_retry {				/* what is repeated until --timeout is over */
 struct kc *kc_open(const struct cli *c);
 /* The same whatever client.id says: brokers advertise Moldau's own requests only to the command's id. */
 struct kc *kc_open_with_own_id(const struct cli *c);
+/*
+ * The same for a command that only manages users or ACLs. If it lacks a login for a managed cluster, its requests go
+ * through the control plane (control/access_requests.h), and kc_route() must not be used.
+ */
+struct kc *kc_open_for_access(const struct cli *c);
 void kc_close(struct kc *k);
 const struct client_config *kc_config(const struct kc *k);
 /* From now on an answer may take so much longer than --timeout: the broker works on it. */

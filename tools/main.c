@@ -76,6 +76,7 @@ static const struct {
 	{ CONTROL_PLANE, "roles", cmd_roles, "create, list, delete roles for temporary credentials" },
 	{ CONTROL_PLANE, "ca", cmd_ca, "show and replace the certificate authorities of the control plane" },
 	{ OTHER, "profile", cmd_profile, "keep named clusters with their credentials and schema registry" },
+	{ OTHER, "relay", cmd_relay, "connect the standard input and output to a broker, for a proxy command" },
 	{ OTHER, "version", cmd_version, "print the version" },
 };
 

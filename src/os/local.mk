@@ -19,3 +19,4 @@ src_os_libos_a_SOURCES += %D%/crypto/crypto_os.c %D%/crypto/crypto_os.h %D%/cryp
 src_os_libos_a_SOURCES += %D%/crypto/expiry_os.c %D%/crypto/expiry_os.h %D%/crypto/revocation_os.c %D%/crypto/revocation_os.h
 src_os_libos_a_SOURCES += %D%/crypto/cert_check_os.c %D%/crypto/cert_check_os.h
 src_os_libos_a_SOURCES += %D%/helper_os.c %D%/helper_os.h
+src_os_libos_a_SOURCES += %D%/net/proxy_os.c %D%/net/proxy_os.h

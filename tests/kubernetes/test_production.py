@@ -70,7 +70,7 @@ def test_the_manual_leads_to_a_secured_cluster_with_backups_and_alerts(site):
         blocks = examples(PAGE, "run by tests/system/control/test_manual_on_kubernetes.py")
         blocks[0].script = msk + blocks[0].script
         blocks[-1].script = blocks[-1].script.replace(EXEC, in_container(standby))
-        is_done = Example(TOP / "docs" / PAGE, "done", "", "until in_pod moldau health; do sleep 1; done\n",
+        is_done = Example(TOP / "docs" / PAGE, "done", "", "until moldau health; do sleep 1; done\n",
                           "cluster healthy")
         run_in_one_shell([*blocks, load_alerts, is_done], env=shell)
 

@@ -394,5 +394,5 @@ int cmd_acls(int argc, char **argv)
 		options, verbs, sizeof verbs / sizeof *verbs, run,
 	};
 
-	return admin_command_run(&command, argc, argv);
+	return admin_command_run_for_access(&command, argc, argv);
 }

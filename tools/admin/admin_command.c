@@ -8,7 +8,8 @@
 
 #define COLUMNS_MAX 8
 
-int admin_command_run_with_own_id(const struct admin_command *command, const char *own_verb, int argc, char **argv)
+static int run_verb(const struct admin_command *command, struct kc *(*open_client)(const struct cli *),
+		    const char *own_verb, int argc, char **argv)
 {
 	struct cli c;
 
@@ -18,7 +19,7 @@ int admin_command_run_with_own_id(const struct admin_command *command, const cha
 
 	if (verb < 0)
 		return CLI_USAGE;
-	struct kc *k = strcmp(command->verbs[verb].name, own_verb) == 0 ? kc_open_with_own_id(&c) : kc_open(&c);
+	struct kc *k = strcmp(command->verbs[verb].name, own_verb) == 0 ? kc_open_with_own_id(&c) : open_client(&c);
 
 	if (!k)
 		return CLI_UNREACHABLE;
@@ -30,7 +31,17 @@ int admin_command_run_with_own_id(const struct admin_command *command, const cha
 
 int admin_command_run(const struct admin_command *command, int argc, char **argv)
 {
-	return admin_command_run_with_own_id(command, "", argc, argv);
+	return run_verb(command, kc_open, "", argc, argv);
+}
+
+int admin_command_run_with_own_id(const struct admin_command *command, const char *own_verb, int argc, char **argv)
+{
+	return run_verb(command, kc_open, own_verb, argc, argv);
+}
+
+int admin_command_run_for_access(const struct admin_command *command, int argc, char **argv)
+{
+	return run_verb(command, kc_open_for_access, "", argc, argv);
 }
 
 int admin_command_call(struct kc *k, int32_t node, int16_t key, const void *request, void *response, const char *what)

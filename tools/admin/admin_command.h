@@ -18,6 +18,8 @@ struct admin_command {
 int admin_command_run(const struct admin_command *command, int argc, char **argv);
 /* The same, but one verb connects as kc_open_with_own_id() does. */
 int admin_command_run_with_own_id(const struct admin_command *command, const char *own_verb, int argc, char **argv);
+/* The same, but it connects as kc_open_for_access() does. */
+int admin_command_run_for_access(const struct admin_command *command, int argc, char **argv);
 /* Sends a request at the newest common version. Returns CLI_OK, or prints `what` with the reason and returns the exit
  * status. */
 int admin_command_call(struct kc *k, int32_t node, int16_t key, const void *request, void *response, const char *what);

@@ -7,6 +7,7 @@
 #include "base/vector.h"
 #include "os/loop_os.h"
 #include "os/net/net_os.h"
+#include "tools/client_config.h"
 
 #define RECEIVE_BYTES_MAX (1u << 20)
 
@@ -63,6 +64,12 @@ void listener_checks_run(struct listener_checks *checks, uint32_t timeout_ms)
 	static struct loop_os *os_loop;
 	struct loop_timer timeout = { .fire = on_timeout, .user = checks };
 
+	/* A proxy command does not tell whether it has connected. Only a request to the broker shows that. */
+	if (cli_variable(PROXY_COMMAND)) {
+		for (uint32_t i = 0; i < checks->n; i++)
+			checks->v[i].is_open = true;
+		return;
+	}
 	if (!os_loop) {
 		os_loop = loop_os_new();
 		loop = loop_os_port(os_loop);

@@ -109,7 +109,9 @@ static int send_signed(const struct msk_client *client, struct http_request requ
 static int interpret_response(int status, const struct buf *body, const char *why, json_t **ret)
 {
 	json_t *output = body->len > 0 ? json_loadb((const char *)body->p, body->len, 0, NULL) : NULL;
-	const char *message = record_text(output, "message");
+	bool is_from_gateway = json_object_get(output, "failure") != NULL;
+	const char *message = record_text(output, is_from_gateway ? "failure" : "message");
+	bool is_denied = is_from_gateway || strcmp(record_text(output, "__type"), "AccessDeniedException") == 0;
 	char text[64];
 
 	if (status == 200 && json_is_object(output)) {
@@ -125,8 +127,7 @@ static int interpret_response(int status, const struct buf *body, const char *wh
 			  "Start it with ./quickstart or \"moldau dev --control-port 9080\", or check --endpoint-url.");
 	else if (!is_missing)
 		cli_error("the control plane refused the request", message[0] ? message : text,
-			  status == 403 && strcmp(record_text(output, "__type"), "AccessDeniedException") != 0 ?
-			  "Load the aws.env file of this control plane." : NULL);
+			  status == 403 && !is_denied ? "Load the aws.env file of this control plane." : NULL);
 	json_decref(output);
 	*ret = NULL;
 	return is_missing ? CLI_OK : status == E_CLOSED ? CLI_UNREACHABLE : CLI_FAILED;

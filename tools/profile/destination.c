@@ -8,7 +8,10 @@
 #include "base/strings.h"
 #include "control/store/record.h"
 #include "profile_file.h"
+#include "tools/control/access_requests.h"
 #include "tools/control/clusters.h"
+
+#define SCRAM_LISTENER "bootstrapBrokerStringSaslScram"
 
 struct choice {
 	const char *cluster, *profile;	/* at most one is set */
@@ -82,9 +85,20 @@ static int last_port(const char *bootstrap)
 	return colon ? (int)strtol(colon + 1, NULL, 10) : 0;
 }
 
+/* Whether the command has nothing but its access key, and the brokers accept nothing but passwords. */
+static bool lacks_scram_login(struct client_config *config, const json_t *strings)
+{
+	const char *listener = choose_listener(config, strings);
+
+	if (client_config_get(config, "security.protocol") || has_own_certificate(config) || strstr(listener, "Sasl"))
+		return false;
+	return !record_get(strings, listener) && record_get(strings, SCRAM_LISTENER);
+}
+
 static bool add_listener(struct client_config *config, const char *cluster, const json_t *strings)
 {
-	const char *listener = choose_listener(config, strings), *sasl = strstr(listener, "Sasl");
+	const char *listener = config->through_control_plane ? SCRAM_LISTENER : choose_listener(config, strings);
+	const char *sasl = strstr(listener, "Sasl");
 	bool is_plain = strcmp(listener, "bootstrapBrokerString") == 0;
 
 	if (!record_get(strings, listener)) {
@@ -111,7 +125,7 @@ static bool add_listener(struct client_config *config, const char *cluster, cons
 	return true;
 }
 
-static void add_managed_cluster(const struct cli *c, const char *name, struct client_config *config)
+static void add_managed_cluster(const struct cli *c, const char *name, bool is_for_access, struct client_config *config)
 {
 	const struct msk_choices choices = { client_config_get(config, CONTROL_PLANE_URL),
 					     client_config_get(config, CONTROL_PLANE_CA),
@@ -129,6 +143,8 @@ static void add_managed_cluster(const struct cli *c, const char *name, struct cl
 				  &strings);
 	if (status == CLI_OK && !strings)
 		cli_error("there is no such cluster", name, "\"moldau clusters list\" shows the clusters.");
+	if (strings && is_for_access && lacks_scram_login(config, strings))
+		config->through_control_plane = access_requests_new(c, &command.client, arn);
 	if (status == CLI_OK && (!strings || !add_listener(config, name, strings)))
 		status = CLI_FAILED;
 	json_decref(strings);
@@ -197,7 +213,7 @@ static void add_profile(const struct choice *choice, struct client_config *confi
 	json_decref(file);
 }
 
-void destination_resolve(const struct cli *c, struct client_config *ret)
+static void resolve(const struct cli *c, bool is_for_access, struct client_config *ret)
 {
 	bool is_named = cli_has(c, "cluster") || cli_has(c, "profile");
 	char cluster[1024];
@@ -215,7 +231,17 @@ void destination_resolve(const struct cli *c, struct client_config *ret)
 	if (managed && !cli_has(c, "bootstrap")) {
 		(void)snprintf(cluster, sizeof cluster, "%s", managed);
 		(void)snprintf(ret->name, sizeof ret->name, "the cluster %.200s", cluster);
-		add_managed_cluster(c, cluster, ret);
+		add_managed_cluster(c, cluster, is_for_access, ret);
 	}
 	client_config_apply(ret);
+}
+
+void destination_resolve(const struct cli *c, struct client_config *ret)
+{
+	resolve(c, false, ret);
+}
+
+void destination_resolve_for_access(const struct cli *c, struct client_config *ret)
+{
+	resolve(c, true, ret);
 }

@@ -8,6 +8,8 @@
 #include "os/clock_os.h"
 #include "os/loop_os.h"
 #include "os/net/net_os.h"
+#include "os/net/proxy_os.h"
+#include "tools/client_config.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
 
@@ -72,6 +74,7 @@ static int call_broker(struct attempt *attempt, struct str host, uint16_t port, 
 	if (!loop) {
 		loop = loop_os_new();
 		net = net_os_new(loop, UINT64_C(4) * RESPONSE_BYTES_MAX);
+		proxy_os_use(net, cli_variable(PROXY_COMMAND));
 	}
 	struct kafka_client *client = kafka_client_new(&(struct kafka_client_options){
 		.net = net, .loop = loop_os_port(loop), .clock = clock_os(), .client_id = "moldau-login-check",

@@ -318,5 +318,5 @@ int cmd_users(int argc, char **argv)
 		run,
 	};
 
-	return admin_command_run(&command, argc, argv);
+	return admin_command_run_for_access(&command, argc, argv);
 }

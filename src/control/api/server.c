@@ -308,6 +308,28 @@ void api_server_handle(void *ctx, const struct http_request *request, struct htt
 		handle_request(ctx, NULL, request, exchange, 0);
 }
 
+json_t *api_server_authenticate_key(struct api_server *server, const struct http_request *request,
+				    struct http_exchange *exchange)
+{
+	struct call call = { .control = server->control, .caller = caller_of_request(request, NULL) };
+	struct credentials_shown shown = { .auth.time_s = 0 };
+
+	if (authenticate(&call, request, &shown)) {
+		if (!call.caller.session)
+			return json_string(call.caller.access_key);
+		call_deny(&call, "AccessDeniedException",
+			  "A role's credentials cannot manage users and ACLs through the control plane. "
+			  "Use a long-term access key, or turn on IAM for the cluster.");
+	}
+	json_t *principal = caller_format_principal(call.control, &call.caller);
+
+	snprintf(call.audited_resource, sizeof call.audited_resource, "%s", request->target);
+	audit_call(&call, principal, shown.auth.access_key, false, false);
+	json_decref(principal);
+	send_response(find_service("kafka"), exchange, &call);
+	return NULL;
+}
+
 void api_server_release_responses(struct api_server *server)
 {
 	struct loop *loop = server->control->loop;

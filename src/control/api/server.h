@@ -17,6 +17,12 @@ void api_server_handle(void *ctx, const struct http_request *request, struct htt
 /* The same for a request of the console, whose session has proved the access key. It is not signed, and not retried. */
 void api_server_handle_session(struct api_server *server, const char *access_key, const struct http_request *request,
 			       struct http_exchange *exchange);
+/*
+ * For a signed request that is handled elsewhere, with the permissions of a console session. Returns the access key as
+ * a new string, or NULL after responding with an error. As in the console, a role's temporary key is refused.
+ */
+json_t *api_server_authenticate_key(struct api_server *server, const struct http_request *request,
+				    struct http_exchange *exchange);
 /* Call this when the store has committed. */
 void api_server_release_responses(struct api_server *server);
 

@@ -14,6 +14,7 @@
 #include "control/console/sampler.h"
 #include "control/console/schemas.h"
 #include "control/console/session.h"
+#include "control/console/signed_calls.h"
 #include "control/store/record.h"
 #include "os/crypto/crypto_os.h"
 
@@ -178,6 +179,16 @@ static void handle_signed_in(struct console *console, const struct http_request 
 	}
 }
 
+static void handle_signed_call(struct console *console, const struct http_request *request,
+			       struct http_exchange *exchange)
+{
+	json_t *key = api_server_authenticate_key(console->api, request, exchange);
+
+	if (key)
+		signed_calls_handle(&console->gateway, json_string_value(key), request, exchange);
+	json_decref(key);
+}
+
 void console_handle(void *ctx, const struct http_request *request, struct http_exchange *exchange)
 {
 	struct console *console = ctx;
@@ -185,6 +196,8 @@ void console_handle(void *ctx, const struct http_request *request, struct http_e
 
 	if (is_under(request->target, "/prometheus/targets"))
 		discovery_handle(console->options.control, request, exchange);
+	else if (strcmp(request->target, SIGNED_CALLS_PATH) == 0 && strcmp(request->method, "POST") == 0)
+		handle_signed_call(console, request, exchange);
 	else if (!is_page(request) && !is_under(request->target, "/console"))
 		api_server_handle(console->api, request, exchange);
 	else if (refusal)

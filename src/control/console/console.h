@@ -10,6 +10,7 @@
  *   /console/schemas                                one call to a cluster's schema registry (schemas.h)
  *   /console/salt                                   salts a SCRAM password, which a page without TLS cannot do
  *   /console/samples                                the last hour of a cluster's metrics (sampler.h)
+ *   /moldau/v1/access-requests                      signed requests for users and ACLs (signed_calls.h)
  *   /prometheus/targets                             service discovery (discovery.h)
  *
  * Everything below /console/ is private to the page and may change with it.

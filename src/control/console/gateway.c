@@ -11,6 +11,7 @@
 #include "control/console/records.h"
 #include "control/console/response.h"
 #include "control/console/restores.h"
+#include "control/console/signed_calls.h"
 #include "control/console/source.h"
 #include "control/console/summary.h"
 #include "control/console/traffic.h"
@@ -66,6 +67,9 @@ static const struct call_type call_types[] = {
 	{ READS("DescribeCluster", DESCRIBE_CLUSTER, 0), .fixed = "{\"include_cluster_authorized_operations\":false}" },
 	{ READS("DescribeAllBrokers", DESCRIBE_CLUSTER, 2), .version_min = 2,
 	  .fixed = "{\"include_cluster_authorized_operations\":false,\"include_fenced_brokers\":true}" },
+	{ READS("DescribeScramBrokers", DESCRIBE_CLUSTER, 2), .version_min = 2,
+	  .fixed = "{\"include_cluster_authorized_operations\":false,\"include_fenced_brokers\":true}",
+	  .filter = signed_calls_show_scram_addresses },
 	{ READS("TopicSummary", METADATA, 9), .shows = TOPIC("DescribeTopic", "topics.name"), .fixed = NO_AUTO_CREATE,
 	  .render = summary_render_topics, .rendered_depth = 1 },
 	{ READS("DescribeLogDirs", DESCRIBE_LOG_DIRS, 4), .shows = TOPIC("DescribeTopic", "results.topics.name") },
@@ -192,8 +196,9 @@ static void audit_call(const struct gateway_call *call, enum audit_kind kind, co
 		       const json_t *detail, const char *error)
 {
 	audit_record(call->gateway->options->control, &(struct audit_event){
-		.kind = kind, .caller = &call->access.caller, .via = "console", .action = call->type->name,
-		.resource = resource, .cluster = call->access.cluster_arn, .detail = detail, .error = error });
+		.kind = kind, .caller = &call->access.caller, .via = record_text(call->input, "via"),
+		.action = call->type->name, .resource = resource, .cluster = call->access.cluster_arn, .detail = detail,
+		.error = error });
 }
 
 static void audit_change(void *ctx, const struct audit_change *change)
@@ -462,14 +467,14 @@ static void start_call(struct gateway *gateway, const struct call_type *type, co
 		free_call(call);
 }
 
-void gateway_handle(struct gateway *gateway, const char *key, const struct http_request *request,
-		    struct http_exchange *exchange)
+void gateway_start(struct gateway *gateway, const char *key, const char *via, json_t *input,
+		   const struct http_request *request, struct http_exchange *exchange)
 {
-	json_t *input = json_loadb(request->body, request->body_len, 0, NULL);
 	const struct call_type *type = find_call_type(record_text(input, "call"));
 	struct source source;
 
 	json_object_set_new(input, "key", json_string(key));
+	json_object_set_new(input, "via", json_string(via));
 	if (!type)
 		response_fail(exchange, 400, "The body must be a JSON object whose member \"call\" names a call.");
 	else if (!source_find(gateway->options, record_text(input, "cluster"), &source))
@@ -478,5 +483,13 @@ void gateway_handle(struct gateway *gateway, const char *key, const struct http_
 		response_fail(exchange, 503, "The console is waiting for too many brokers. Try again.");
 	else
 		start_call(gateway, type, &source, input, request, exchange);
+}
+
+void gateway_handle(struct gateway *gateway, const char *key, const struct http_request *request,
+		    struct http_exchange *exchange)
+{
+	json_t *input = json_loadb(request->body, request->body_len, 0, NULL);
+
+	gateway_start(gateway, key, "console", input, request, exchange);
 	json_decref(input);
 }

@@ -21,5 +21,8 @@ struct gateway {
 
 void gateway_handle(struct gateway *gateway, const char *key, const struct http_request *request,
 		    struct http_exchange *exchange);
+/* The same for a body that has been parsed, and may be NULL. `via` is for the audit trail. */
+void gateway_start(struct gateway *gateway, const char *key, const char *via, json_t *input,
+		   const struct http_request *request, struct http_exchange *exchange);
 
 #endif

@@ -42,3 +42,4 @@ CONSOLE_ASSETS = $(srcdir)/%D%/missing/index.html
 endif
 %D%/assets_gen.c: $(CONSOLE_ASSETS) $(srcdir)/tools/build/embed.sh config.status
 	$(AM_V_GEN)$(MKDIR_P) %D% && $(SHELL) $(srcdir)/tools/build/embed.sh $(CONSOLE_ASSETS) >$@.tmp && mv $@.tmp $@
+src_control_libcontrol_a_SOURCES += %D%/signed_calls.c %D%/signed_calls.h

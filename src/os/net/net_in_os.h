@@ -93,6 +93,8 @@ struct net_os {
 	uint64_t queued_mem;		/* memory waiting to be sent, all connections */
 	uint64_t unread_mem;		/* of it to clients */
 	uint64_t unread_max;		/* what that may be; 0: no limit */
+	const char *proxy_command;	/* proxy_os_use(); NULL: connections are direct */
+	int (*start_proxy)(const char *command, const char *address);
 	bool waits_for_peers;		/* net_os_wait_for_peers() */
 	bool starved;			/* some socket is not read for want of memory */
 	uint64_t granted_bytes;		/* received for granted frames since the last sweep */

@@ -353,9 +353,29 @@ static int n_adopt(struct net *port, int fd, const struct net_events *ev, void *
 	return OK;
 }
 
+/* The host is not looked up, since only the proxy may know it. If the proxy fails, the connection closes. */
+static int connect_through_proxy(struct net_os *n, const char *address, const struct net_events *ev, void *user,
+				 uint32_t max_frame, struct net_conn **ret)
+{
+	int fd = n->start_proxy(n->proxy_command, address);
+
+	if (fd < 0)
+		return fd;
+	struct net_conn *c = conn_new(n, ev, user, max_frame);
+
+	c->dialled = true;
+	c->state = CONNECTING;
+	net_attach(c, fd);
+	net_want_write(c, true);
+	*ret = c;
+	return OK;
+}
+
 static int n_connect(struct net *port, const char *address, const struct net_events *ev, void *user,
 		     uint32_t max_frame, struct net_conn **ret)
 {
+	if (net_of(port)->proxy_command)
+		return connect_through_proxy(net_of(port), address, ev, user, max_frame, ret);
 	struct resolved to;
 	struct net_name *name = NULL;
 	int err = net_name_find(net_of(port), address, &name, &to);

@@ -71,6 +71,18 @@ static int connect_to_any(const char *host, const char *port)
 	return fd;
 }
 
+int probe_os_connect(const char *host, const char *port)
+{
+	const struct timeval none = { 0 };
+	int fd = connect_to_any(host, port);
+
+	if (fd < 0)
+		return -1;
+	setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &none, sizeof none);
+	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &none, sizeof none);
+	return fd;
+}
+
 /* For X509_free(), or NULL. Nothing is verified: nothing is sent, and an expired certificate is of interest too. */
 static X509 *fetch_certificate(int fd, const char *identity_file)
 {

@@ -10,6 +10,9 @@ enum probe_locality { PROBE_LOCAL, PROBE_ELSEWHERE, PROBE_UNRESOLVED };
 /* Whether a name or an address, without brackets, is one of this machine's. */
 enum probe_locality probe_os_locate(const char *host);
 
+/* A connected socket that blocks without a timeout, or -1. */
+int probe_os_connect(const char *host, const char *port);
+
 struct probe_certificate {
 	bool is_expected;
 	int64_t expires_s;		/* since 1970 */

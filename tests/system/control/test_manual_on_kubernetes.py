@@ -21,10 +21,10 @@ def read_examples():
     """Like a pod, "env -i" passes on none of the reader's variables."""
     blocks = examples("managed/kubernetes-production.md", LABEL)
     for block in blocks:
-        block.script = block.script.replace(EXEC, 'env -i PATH="$PATH"').replace("/etc/moldau/api/ca.crt", "pki/ca.pem")
+        block.script = block.script.replace(EXEC, 'env -i PATH="$PATH"')
     msk = re.search(r"^msk\(\).*\n", (TOP / "docs/managed/kubernetes.md").read_text(), re.MULTILINE)[0]
     blocks[0].script = msk + blocks[0].script
-    blocks[-1].script += "until in_pod moldau health; do sleep 1; done\n"
+    blocks[-1].script += "until moldau health; do sleep 1; done\n"
     return blocks
 
 
