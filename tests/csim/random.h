@@ -1,8 +1,8 @@
 /*
  * random.h - the simulator's random numbers. Each source file draws from a stream of its own.
  *
- * With one stream, a new draw anywhere would give every seed other topics, faults and victims, and the seeds of
- * mutants.sh would no longer show their bugs.
+ * With one stream, a new draw anywhere would give every seed other topics, faults and victims, and a seed that has
+ * failed could not be followed through a change of the simulator.
  */
 #ifndef CSIM_RANDOM_H
 #define CSIM_RANDOM_H
