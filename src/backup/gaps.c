@@ -153,43 +153,6 @@ void restore_find_later_ends(struct backup_restore *r)
 	backup_source_release(&newest);
 }
 
-/* -1: its last point cannot be read, or has nothing of it. */
-static int32_t find_last_epoch(const struct backup_source *newest, const struct backup_topic *topic)
-{
-	struct backup_source room;
-	const struct backup_source *last = load_last_point(newest, topic, &room);
-	int32_t highest = -1;
-
-	for (int32_t p = 0; last && p < topic->partitions; p++) {
-		const struct backup_entries_entry *entry = backup_find_entry(&last->entries, &topic->id, p);
-
-		if (entry)
-			highest = max(highest, entry->leader_epoch);
-	}
-	backup_source_release(&room);
-	return highest;
-}
-
-int32_t restore_find_later_epoch(const struct backup_restore *r, const struct source_topic *t)
-{
-	struct backup_source newest = { .port = r->source.port, .id = r->source.id };
-	int32_t highest = -1;
-
-	/* No client remembers the epochs of a copy or of a new cluster. */
-	if (!r->topic || !wants_gap(r))
-		return highest;
-	uint32_t topics_n = backup_load_snapshot(&newest, (struct tier_name){ 0, 0 }) ? newest.topics_n : 0;
-
-	for (uint32_t i = 0; i < topics_n; i++) {
-		const struct backup_topic *other = &newest.topics[i].stored;
-
-		if (backup_has_had_name(other, t->stored.name) && !ends_before_point(r, other))
-			highest = max(highest, find_last_epoch(&newest, other));
-	}
-	backup_source_release(&newest);
-	return highest;
-}
-
 /* ---- the present topic ---- */
 
 /* False: an end is missing, or is from an earlier epoch and may still grow (FLOOR-2). */

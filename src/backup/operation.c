@@ -234,7 +234,6 @@ static void note_point(struct backup_attempt *a, const struct backup_restore *r)
 /* Creates and fills the topic, and compares it with the plan. */
 static bool download_topic(struct backup_attempt *a, struct backup_restore *r)
 {
-	r->cluster_ms = a->host->cluster_ms(a->host->ctx);
 	if (!restore_create_topic(r, restore_selected_topic(r)))
 		return false;
 	if (!restore_check_topic(r, &a->op.new_id) || !save(a, &r->source))

@@ -29,6 +29,17 @@ static int32_t count_nodes(const struct backup_restore *r, const char *prefix)
 	return n;
 }
 
+/* The topic's leader_epoch is from the last upload. A quiet partition may be known to be unchanged in a later epoch. */
+static int32_t find_lowest_epoch(const struct source_topic *t)
+{
+	int32_t lowest = INT32_MAX;
+
+	for (int32_t p = 0; p < t->stored.partitions; p++)
+		if (t->partitions[p].end > t->partitions[p].start)
+			lowest = min(lowest, t->partitions[p].leader_epoch);
+	return lowest;
+}
+
 static struct restore_report_topic describe_topic(const struct source_topic *t, bool has_partitions,
 						  struct arena *arena)
 {
@@ -45,6 +56,7 @@ static struct restore_report_topic describe_topic(const struct source_topic *t, 
 	if (!t->is_selected)
 		return topic;
 	topic.leader_epoch = max(t->leader_epoch, 0);
+	topic.lowest_epoch = find_lowest_epoch(t);
 	topic.starts_n = topic.ends_n = has_partitions ? topic.partitions : 0;
 	topic.starts = allocate(arena, (size_t)topic.starts_n, sizeof *topic.starts);
 	topic.ends = allocate(arena, (size_t)topic.ends_n, sizeof *topic.ends);

@@ -73,17 +73,6 @@ static bool restore_nodes(struct backup_source *s, const struct backup_nodes *al
 	return true;
 }
 
-/*
- * BACKUP-23: a client that remembers a later epoch would skip records. But each step ahead of the clock makes the next
- * restore's epoch fall if the backup never learns of this one, so it is taken only where it is needed.
- */
-static int32_t choose_base_epoch(const struct backup_restore *r, const struct source_topic *t)
-{
-	int32_t later = restore_find_later_epoch(r, t);
-
-	return meta_restored_epoch(t->leader_epoch, r->cluster_ms) > later ? t->leader_epoch : later;
-}
-
 bool restore_create_topic(struct backup_restore *r, const struct source_topic *t)
 {
 	struct backup_source *s = &r->source;
@@ -91,7 +80,7 @@ bool restore_create_topic(struct backup_restore *r, const struct source_topic *t
 	struct restore_backup_request request = {
 		.step = RESTORE_TOPIC,
 		.name = r->new_name ? str_of(r->new_name) : t->stored.name,
-		.leader_epoch = choose_base_epoch(r, t),
+		.leader_epoch = t->leader_epoch,
 		.tiers = mem_alloc((size_t)n * sizeof *request.tiers),
 		.tiers_n = n,
 	};

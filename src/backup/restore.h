@@ -34,7 +34,6 @@ struct backup_restore {			/* zero but for these first members */
 	bool skips_offsets;		/* a preview does without them */
 
 	struct tier_name chosen;	/* the point that the request means; a deleted topic comes from its last one */
-	int64_t cluster_ms;		/* just before a single topic is created */
 	struct tier_name pinned;	/* the point of an earlier run; zero: there was none */
 	struct backup_target target;
 	struct backup_nodes nodes, users;

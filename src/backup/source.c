@@ -810,6 +810,8 @@ static bool record_partition(struct backup_source *s, struct lane *lane)
 		p->lost_sequence = find_lost_sequence(&c->index);
 		runs_note_objects(p, c);
 	}
+	if (!t->is_in_point || c->is_history)
+		p->leader_epoch = c->index.leader_epoch;
 	if (is_open && s->keys)
 		backup_cursor_add_manifest_keys(c, s->keys);
 	p->least_end = min(c->index.least_end, p->end);
@@ -897,6 +899,7 @@ static void read_entries(struct backup_source *s, struct source_topic *t)
 				.end = e->end,
 				.plain_end = e->plain_end,
 				.as_of_ms = e->as_of_ms,
+				.leader_epoch = e->leader_epoch,
 				.index = { backup_entry_index(e), TIER_MANIFEST, (uint64_t)e->bytes },
 			};
 		/* A lack of offsets skips nothing, and the differences name it. */

@@ -32,6 +32,7 @@ struct source_partition {
 	int64_t least_end;		/* as in its index */
 	int64_t as_of_ms;		/* not 0: it is older than the point; -1: by an unknown time */
 	int64_t lost_sequence;		/* of the last index with records that the partition has lost; 0: none */
+	int32_t leader_epoch;		/* in which the partition had these records */
 	struct backup_object index;	/* zero: the point has none, or there is no point */
 	struct bytes tier;		/* the catalog's node for its tiered segments; empty: it needs none */
 	struct buf index_body, boundaries;	/* for runs.c */

@@ -121,8 +121,6 @@ bool restore_find_present_ends(struct backup_restore *r, const struct present_to
 void restore_find_offline_ends(struct backup_restore *r, const struct present_topic *present);
 /* Gives the restored topics their floors, and adds the differences. */
 bool restore_raise_floors(struct backup_restore *r);
-/* For one topic under its own name: the highest leader epoch that the name has had since the point; -1: unknown. */
-int32_t restore_find_later_epoch(const struct backup_restore *r, const struct source_topic *t);
 int32_t restore_count_offline(const struct present_topic *present);
 /* 0: the partition needs no gap. It may be one that the point lacks. */
 int64_t restore_gap_end(const struct source_topic *t, int32_t partition);

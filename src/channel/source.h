@@ -19,6 +19,7 @@
 struct topic_description {
 	struct uuid id;			/* zero: the cluster is older than Kafka 2.8 */
 	int32_t partitions;
+	bool is_created;		/* the brokers say that it was created empty, and not restored */
 };
 
 struct offset_gap {			/* that a restore has left after its records; it has none */

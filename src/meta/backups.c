@@ -151,7 +151,7 @@ void meta_backup_note_lineage(const struct meta *m, const struct meta_topic *t, 
 	 * A restore below feature level 9 records no origin. If such a topic passed for an original, an erasure would
 	 * overlook its source. Every restored topic begins with at least this leader epoch.
 	 */
-	if (leader_epoch < RESTORE_EPOCH_MARGIN)
+	if (t->origin.facts.is_created || leader_epoch < RESTORE_EPOCH_MARGIN)
 		topic->lineage = t->id;
 }
 

@@ -122,14 +122,14 @@ struct image_mirror {
 	struct bytes definition;	/* a MirrorDefinition */
 };
 
-struct topic_origin {			/* meta/origin.h; all zero: no restore is known to have touched the topic */
+struct topic_origin {			/* meta/origin.h; all zero: nothing is recorded */
 	struct uuid source_id;		/* the topic in the backup from which it was restored */
 	struct uuid kept_id;		/* the topic that lost its name to this one in a take-back */
 	int64_t restored_ms;		/* when the operation that restored this single topic ended */
 	int64_t exchanged_ms;		/* of a kept topic: when a restored one took its name */
-	int32_t first_epoch;		/* the leader epoch with which the restore created it */
+	int32_t first_epoch;		/* the leader epoch with which its history began (meta/histories.h) */
 	int32_t shared_from, shared_below;	/* the leader epochs in which consumers have read the source */
-	uint32_t pad;
+	uint32_t is_created;		/* it was created empty, and not by a restore or a mirror; 0: perhaps not */
 };
 
 static inline bool origin_is_take_back(const struct topic_origin *origin)
@@ -247,7 +247,7 @@ void image_topic_at(const struct image *im, uint32_t idx, struct image_topic *re
 bool image_part(const struct image *im, const struct image_topic *t, int32_t partition,
 		struct image_part *ret);
 /*
- * BACKUP-22: the end of the partition's restored records, for a consumer whose position has this leader epoch. The
+ * EPOCH-2: the end of the partition's restored records, for a consumer whose position has this leader epoch. The
  * result is -1 unless that consumer is known to have read the topic from which t was restored.
  */
 int64_t image_restored_end(const struct image_topic *t, int32_t partition, int32_t leader_epoch);

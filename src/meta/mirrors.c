@@ -121,7 +121,9 @@ void meta_put_mirror_topic(struct buf *b, const struct uuid *id, int32_t partiti
 
 	buf_init(b, TOPIC_VALUE_MAX);
 	mp_put_array(b, 3U + has_directory + has_origin + 2U * is_mirror);
-	if (has_origin)
+	if (origin->facts.is_created)
+		mp_put_int(b, META_TOPIC_FORMAT_CREATED);
+	else if (has_origin)
 		mp_put_int(b, META_TOPIC_FORMAT_ORIGIN);
 	else
 		mp_put_int(b, directory ? META_TOPIC_FORMAT_DIRECTORY : META_FORMAT);

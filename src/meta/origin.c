@@ -4,6 +4,8 @@
 #include "base/assert.h"
 #include "base/be.h"
 #include "base/minmax.h"
+#include "base/mutant.h"
+#include "meta/histories.h"
 #include "wire/mp.h"
 
 #define ORIGIN_MEMBERS 8
@@ -72,64 +74,69 @@ void meta_set_origin(struct meta *m, struct meta_topic *t, struct meta_origin or
 
 /* ---- what a restore knows ---- */
 
-/* Otherwise a consumer that kept its position would skip records which it has never read. */
-static bool restores_former_topic(const struct restore_operation *op)
+/* NULL: the operation has no report yet. */
+static const struct restore_report_topic *find_reported_source(const struct restore_operation *op, struct arena *arena)
 {
-	/* The records are those of another topic, or may be those of another cluster. */
-	if (!str_eq(op->name, op->topic) || !uuid_is_zero(&op->source_id))
-		return false;
-	/* The topic that had the name may be younger than the point, as one that an application has created again. */
-	if (!uuid_is_zero(&op->former_id))
-		return uuid_eq(&op->former_id, &op->source_topic_id);
-	/*
-	 * No topic has the name now, but a younger one may have had it and been deleted too. Only a request without a
-	 * time is sure to restore the topic that was deleted last.
-	 */
-	return op->at_ms <= 0 && op->until_ms <= 0;
-}
-
-struct reported_source {
-	const struct restore_report_topic *topic;	/* NULL: the operation has no report yet */
-	int64_t point_ms;
-};
-
-static struct reported_source find_reported_source(const struct restore_operation *op, struct arena *arena)
-{
-	const struct reported_source none = { .topic = NULL };
 	struct restore_report report;
 
 	if (op->report.len <= 0)
-		return none;
+		return NULL;
 	if (wire_decode(&wire_restore_report, 0, op->report.p, (size_t)op->report.len, arena, &report) != OK)
-		return none;
+		return NULL;
 	for (int32_t i = 0; i < report.topics_n; i++)
 		if (report.topics[i].is_selected)
-			return (struct reported_source){ &report.topics[i], report.time_ms };
-	return none;
+			return &report.topics[i];
+	return NULL;
 }
 
-/* BACKUP-23: no topic that was restored under the name after the point has a lower leader epoch. */
-static int32_t find_lowest_later_epoch(int32_t point_epoch, int64_t point_ms)
+/* False: the records are those of another topic, or may be those of another cluster. No consumer has read them here. */
+static bool restores_own_name(const struct restore_operation *op)
 {
-	return max(point_epoch + 1, meta_restored_epoch(0, point_ms));
+	return str_eq(op->name, op->topic) && uuid_is_zero(&op->source_id);
 }
 
-static void note_operation(struct topic_origin *facts, const struct restore_operation *op,
-			   struct reported_source source)
+/* For a source whose history was not recorded, because it lost its name below feature level 10. */
+static void estimate_shared_epochs(struct topic_origin *facts, const struct restore_operation *op, int32_t point_epoch)
 {
-	if (op->takes_back)
-		facts->kept_id = op->former_id;
-	if (!source.topic || !restores_former_topic(op))
+	/* The topic that had the name may be younger than the point, as one that an application has created again. */
+	if (!uuid_is_zero(&op->former_id) && !uuid_eq(&op->former_id, &op->source_topic_id))
 		return;
-	int32_t epoch = clamp(source.topic->leader_epoch, 0, INT32_MAX - RESTORE_EPOCH_GAP);
+	/* Only a request without a time is sure to restore the topic that was deleted last. */
+	if (uuid_is_zero(&op->former_id) && (op->at_ms > 0 || op->until_ms > 0))
+		return;
+	int32_t epoch = clamp(point_epoch, 0, INT32_MAX - RESTORE_EPOCH_GAP);
 
-	/* A lower epoch is from before an earlier restore. Its consumer would skip what was written after that one. */
 	facts->shared_from = epoch - RESTORE_EPOCH_GAP + 1;
-	/* A higher one is from a later restore, in which a truncation must not be hidden. */
 	facts->shared_below = epoch + RESTORE_EPOCH_GAP;
-	/* With backups off, a restored topic comes and goes without a point. Its consumer would skip these records. */
-	if (uuid_is_zero(&op->former_id))
-		facts->shared_below = min(facts->shared_below, find_lowest_later_epoch(epoch, source.point_ms));
+}
+
+/*
+ * A consumer that kept its position would skip restored records, unless it has read those very records. So the position
+ * counts only if the consumer's leader epoch and the whole restore point belong to one history (EPOCH-2).
+ */
+static void find_shared_epochs(struct topic_origin *facts, const struct meta *m, const struct meta_topic *kept,
+			       const struct restore_operation *op, struct arena *arena)
+{
+	const struct restore_report_topic *point = find_reported_source(op, arena);
+
+	if (!point || !restores_own_name(op))
+		return;
+	if (!kept && !histories_have_name(m, op->name)) {
+		estimate_shared_epochs(facts, op, point->leader_epoch);
+		return;
+	}
+	const struct topic_history *history = histories_find(m, op->name, &op->source_topic_id, point->lowest_epoch);
+	struct topic_history present;
+
+	if (kept) {
+		present = history_of_topic(m, kept, arena);
+		if (history_includes(&present, &op->source_topic_id, point->lowest_epoch) || mutant(SHARES_ANY_HISTORY))
+			history = &present;
+	}
+	if (!history)
+		return;
+	facts->shared_from = history->first_epoch;
+	facts->shared_below = history->last_epoch + 1;
 }
 
 /* The partitions that the topic has, or that a restore has removed from it. */
@@ -202,7 +209,7 @@ static struct bytes pack_ends(const struct meta_topic *t, const struct meta_topi
 	return ends;
 }
 
-struct meta_origin meta_complete_origin(const struct meta_topic *t, const struct meta_topic *kept,
+struct meta_origin meta_complete_origin(const struct meta *m, const struct meta_topic *t, const struct meta_topic *kept,
 					const struct restore_operation *op, int64_t now_ms, struct arena *arena)
 {
 	struct meta_origin origin = t->origin;
@@ -213,10 +220,12 @@ struct meta_origin meta_complete_origin(const struct meta_topic *t, const struct
 		origin.facts.source_id = download.topic_id;
 		origin.ends = pack_ends(t, kept, &download, arena);
 	}
-	if (op) {
-		origin.facts.restored_ms = now_ms;
-		note_operation(&origin.facts, op, find_reported_source(op, arena));
-	}
+	if (!op)
+		return origin;
+	origin.facts.restored_ms = now_ms;
+	if (op->takes_back)
+		origin.facts.kept_id = op->former_id;
+	find_shared_epochs(&origin.facts, m, kept, op, arena);
 	return origin;
 }
 
@@ -244,15 +253,17 @@ static struct meta_origin infer_origin(const struct meta *m, const struct meta_t
 
 	if (!node || !uuid_eq(&node->op.new_id, &t->id) || t->parts_n == 0)
 		return origin;
-	const struct reported_source source = find_reported_source(&node->op, arena);
-	const struct restore_report_topic *reported = source.topic;
+	const struct restore_report_topic *reported = find_reported_source(&node->op, arena);
 
 	origin.facts.source_id = node->op.source_topic_id;
 	origin.facts.restored_ms = restore_is_running(&node->op) ? node->op.began_ms : node->op.ended_ms;
 	origin.facts.first_epoch = infer_first_epoch(t);
-	note_operation(&origin.facts, &node->op, source);
+	if (node->op.takes_back)
+		origin.facts.kept_id = node->op.former_id;
 	if (!reported)
 		return origin;
+	if (restores_own_name(&node->op))
+		estimate_shared_epochs(&origin.facts, &node->op, reported->leader_epoch);
 	origin.ends = allocate_ends(reported->ends_n, arena);
 	for (int32_t p = 0; p < origin.ends.len / ORIGIN_END_BYTES; p++)
 		put_end(origin.ends, p, reported->ends[p], 0);

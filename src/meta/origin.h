@@ -1,10 +1,12 @@
 /*
- * origin.h - where a restored topic came from, as its own node records it from feature level 9 on.
+ * origin.h - where a topic came from, as its own node records it: for a restored topic from feature level 9 on, and for
+ * every new topic from level 10 on.
  *
  *   /topics/<name>   [3, id, partitions, directory or "", origin], and what mirrors.h adds
- *   origin           [the members of struct topic_origin (image.h), the ends]
+ *                    [4, the same] for a topic that was created empty
+ *   origin           [the members of struct topic_origin (image.h) up to shared_below, the ends]
  *
- * The creation of the topic records its first epoch. Its release or its exchange records the rest.
+ * The creation of a topic records its first epoch. The release or the exchange of a restored topic records the rest.
  * The ends go on beyond the topic's partitions if the restore has removed some. Those have only a gap.
  */
 #ifndef META_ORIGIN_H
@@ -18,7 +20,7 @@ struct mp_reader;
 
 static inline bool meta_origin_is_recorded(const struct meta_origin *origin)
 {
-	return origin->facts.first_epoch > 0 || origin->facts.exchanged_ms > 0;
+	return origin->facts.first_epoch > 0 || origin->facts.exchanged_ms > 0 || origin->facts.is_created;
 }
 
 void meta_put_origin(struct buf *b, const struct meta_origin *origin);
@@ -32,7 +34,7 @@ int64_t meta_offset_floor(const struct meta_topic *t, int32_t partition);
 /* t's origin, with those of these floors that belong to partitions which it lacks. The ends are in the arena. */
 struct meta_origin meta_note_removed(const struct meta_topic *t, const int64_t *floors, int32_t n, struct arena *arena);
 /* Of a topic that is downloaded, and is released now. op and `kept` may be NULL. The ends are in the arena. */
-struct meta_origin meta_complete_origin(const struct meta_topic *t, const struct meta_topic *kept,
+struct meta_origin meta_complete_origin(const struct meta *m, const struct meta_topic *t, const struct meta_topic *kept,
 					const struct restore_operation *op, int64_t now_ms, struct arena *arena);
 /* As recorded, or else as far as the last operations tell. The ends may be in the arena. */
 struct meta_origin meta_find_origin(const struct meta *m, const struct meta_topic *t, struct arena *arena);

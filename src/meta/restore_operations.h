@@ -12,7 +12,7 @@
 
 #define META_OPERATIONS_PATH "/cluster/restores"
 #define RESTORE_EPOCH_MARGIN 1000	/* a restored topic's leader epochs are at least so far above its backup's */
-#define RESTORE_EPOCH_GAP (RESTORE_EPOCH_MARGIN / 2)	/* epochs that are nearer to each other are of one topic */
+#define RESTORE_EPOCH_GAP (RESTORE_EPOCH_MARGIN / 2)	/* for topics whose epochs were not recorded */
 #define RESTORE_FUTURE_HINT "A time without a zone is UTC. Add your zone, as in 10:30+01:00, or give such as 15m."
 #define RESTORE_FORCE_HINT "--force goes on regardless: it fences the members and aborts the transactions."
 #define RESTORE_MANAGED_REFUSAL \

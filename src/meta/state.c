@@ -8,6 +8,7 @@
 #include "meta/deleted_topics.h"
 #include "meta/directories.h"
 #include "meta/file_retention.h"
+#include "meta/histories.h"
 #include "meta/level.h"
 #include "meta/links.h"
 #include "meta/mirrors.h"
@@ -83,6 +84,7 @@ void meta_free(struct meta *m)
 	mem_free(m->brokers);
 	meta_mirrors_release(m);
 	mem_free(m->deleted_topics.ids);
+	mem_free(m->histories.v);
 	mem_free(m->eras.v);
 	mem_free(m->restore.brokers);
 	mem_free(m);
@@ -338,15 +340,16 @@ static int apply_topic(struct meta *m, struct str name, const struct meta_change
 	mp_array(&r);
 	int64_t format = mp_int(&r);
 
-	if (!r.bad && (format < META_FORMAT || format > META_TOPIC_FORMAT_ORIGIN))
+	if (!r.bad && (format < META_FORMAT || format > META_TOPIC_FORMAT_CREATED))
 		return E_VERSION;
 	struct bytes id = mp_bin(&r);
 	int64_t parts = mp_int(&r);
 	struct str directory = format >= META_TOPIC_FORMAT_DIRECTORY ? mp_str(&r) : STR("");
 	struct meta_origin origin = { .ends = { NULL, 0 } };
 
-	if (format == META_TOPIC_FORMAT_ORIGIN)
+	if (format >= META_TOPIC_FORMAT_ORIGIN)
 		origin = meta_read_origin(&r);
+	origin.facts.is_created = format == META_TOPIC_FORMAT_CREATED;
 	if (!meta_directory_is_valid(directory))
 		return E_BAD;
 	if (r.bad || id.len != 16 || parts < 0 || parts > 1000000 || name.len > META_NAME_MAX)
@@ -771,6 +774,8 @@ int meta_apply(struct meta *m, const struct meta_change *c)
 		return meta_tiers_apply(m, c);
 	if (str_is(top, "config") && str_is(a, DELETED_TOPICS_NODE) && b.len < 0)
 		return deleted_topics_apply(m, c);
+	if (str_is(top, "config") && str_is(a, HISTORIES_NODE) && b.len < 0)
+		return histories_apply(m, c);
 	if (str_is(top, "config") && b.len > 0)
 		return apply_conf(m, (struct str){ tail.p + 1, tail.len - 1 }, c);
 	if (meta_mirrors_cover(c->path))

@@ -25,6 +25,7 @@
  *   /config/features/default        the same: the lowered levels of features
  *   /config/features/release-level  see level.h
  *   /config/deleted-topics          see deleted_topics.h
+ *   /config/topic-histories         see histories.h
  *   /brokers/ids/<id>               [1, incarnation, rack, [listener, host, port, protocol ...]]  ephemeral
  *   /brokers/<id>/workers/<n>       [1, ...]  ephemeral
  *   /brokers/<id>/incarnation       [1, storage, rebalance delay, offsets replicas, transactions replicas]  ephemeral
@@ -64,6 +65,7 @@
 #define META_FORMAT 1
 #define META_TOPIC_FORMAT_DIRECTORY 2	/* of a topic's node; from level 7 */
 #define META_TOPIC_FORMAT_ORIGIN 3	/* the same with its origin; from level 9 */
+#define META_TOPIC_FORMAT_CREATED 4	/* the same, of a topic that was created empty; from level 10 */
 #define META_PART_FORMAT 2		/* of a partition's node */
 #define META_PART_FORMAT_EPOCH 3	/* the same with longest_epoch */
 #define META_PART_FORMAT_COPIES 4	/* the same with durable_copies, former and successor; from level 5 */
@@ -241,6 +243,13 @@ struct meta_deleted_topics {
 	uint32_t n;
 };
 
+struct meta_histories {			/* see histories.h */
+	bool present;
+	int32_t version;		/* of the node */
+	struct topic_history *v;	/* oldest first */
+	uint32_t n;
+};
+
 struct meta_level_node {		/* see level.h */
 	bool has_directory, present;
 	int32_t version;
@@ -259,6 +268,7 @@ struct meta {
 	struct meta_broker *brokers;	/* sorted by id */
 	uint32_t brokers_n;
 	struct meta_deleted_topics deleted_topics;
+	struct meta_histories histories;
 	struct meta_eras eras;
 	struct meta_restore restore;
 	int32_t highest_leader_epoch;	/* of any partition */

@@ -25,7 +25,7 @@ static void begin_epoch(struct log *log, int32_t epoch)
 void topic_add_partition(void)
 {
 	if (world.partitions < PARTITIONS_MAX)
-		begin_epoch(&world.logs[world.partitions++], 0);
+		begin_epoch(&world.logs[world.partitions++], world.first_epoch);
 }
 
 static void draw_topic_id(void)
@@ -320,11 +320,18 @@ void topic_change_history(enum history_event event)
 		world.missing_until_ms = world.now_ms + draw(20000);
 	for (int32_t i = 0; i < world.partitions && (event == HISTORY_CUT || is_restore); i++)
 		cut_log(&world.logs[i], point_ms, is_restore);
-	if (is_restore)
+	if (is_restore) {
+		world.is_created = false;
 		restore_group(&original_id);
+	}
 	if (event != HISTORY_RECREATED)
 		return;
 	group_delete();
+	/* From feature level 10 on, the new topic begins above the deleted one's epochs, and its origin says so. */
+	world.is_created = world.seed % 3 != 0;
+	world.first_epoch = 0;
+	for (int32_t i = 0; i < world.partitions && world.is_created; i++)
+		world.first_epoch = max(world.first_epoch, get_epoch(&world.logs[i]) + 1);
 	topic_release();
 	for (size_t id = 0; id < world.records_n; id++)
 		world.records[id].is_gone = true;
@@ -346,7 +353,7 @@ static int describe(struct source *source, struct topic_description *ret, char *
 
 	if (world.now_ms < world.missing_until_ms)
 		return request_end(p, fate, E_NOENT);
-	struct topic_description topic = { world.topic_id, world.partitions };
+	struct topic_description topic = { world.topic_id, world.partitions, world.is_created };
 	int32_t epochs[PARTITIONS_MAX] = { 0 };
 
 	for (int32_t i = 0; i < world.partitions; i++)

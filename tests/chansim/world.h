@@ -97,7 +97,7 @@ struct log {
 	int64_t start, end;
 	int64_t offline_until_ms;
 	struct offset_gap gap;		/* as in the topic's origin */
-	int32_t former_epoch;		/* by BACKUP-22, the epochs near this one */
+	int32_t former_epoch;		/* by EPOCH-2, the epochs near this one */
 	int64_t former_end;		/* end at this offset or later */
 };
 
@@ -178,6 +178,8 @@ struct world {
 	int64_t history_ms;		/* when that has happened */
 	int64_t point_ms;		/* and to when it has gone back */
 	unsigned histories_n;
+	int32_t first_epoch;		/* of a topic that was created again */
+	bool is_created;		/* as in struct topic_description */
 	struct uuid original_id;	/* the restore's source; zero: the channel may not ask for restored_ends */
 	int64_t restored_ends[PARTITIONS_MAX];
 	bool knows_ends;		/* the channel can learn them, one way or the other */

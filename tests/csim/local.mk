@@ -11,6 +11,7 @@ tests_csim_run_SOURCES += %D%/groups/member_streams.c
 tests_csim_run_SOURCES += src/group/streams/members.c src/group/streams/query.c src/group/streams/topology_topics.c
 tests_csim_run_SOURCES += %D%/careless/careless.h %D%/careless/careless.c %D%/careless/unclean.c \
 	%D%/careless/second_history.c %D%/careless/clocks.c %D%/careless/clocks.h
+tests_csim_run_SOURCES += %D%/epochs.c %D%/backup/calls.c %D%/backup/name_reuse.c
 tests_csim_run_SOURCES += %D%/blindness.c %D%/blindness.h
 tests_csim_run_SOURCES += %D%/tiers.h %D%/tier/faults.c %D%/tier/checks.c %D%/tier/objects.c %D%/tier/mishaps.c \
 	%D%/tier/copy.c
@@ -34,7 +35,7 @@ tests_csim_run_SOURCES += src/backup/plan.c src/meta/admin/restore_requests.c sr
 tests_csim_run_SOURCES += %D%/backup/erasure.c src/broker/tier/backup/metadata.c
 tests_csim_run_SOURCES += src/broker/coordinator/txn_barrier.c
 tests_csim_run_SOURCES += src/broker/tier/owner.c src/broker/worker/floor.c
-tests_csim_run_SOURCES += src/broker/storage/sync.c
+tests_csim_run_SOURCES += src/broker/storage/sync.c src/meta/histories.c src/meta/origin.c
 tests_csim_run_SOURCES += %D%/groups/letters.c %D%/groups/letters.h src/broker/coordinator/share/letter_writer.c
 tests_csim_run_CPPFLAGS = $(AM_CPPFLAGS) -DMUTANTS
 # Not libmem: heap.c takes its place.

@@ -74,7 +74,10 @@ static void note_partition_changes(bool reloaded)
 	static struct meta_part before[PARTITIONS_MAX];
 	char text[200];
 
-	if (copy_is_this_process() || backups.has_struck)
+	if (copy_is_this_process())
+		return;
+	epochs_follow_quorum(reloaded);
+	if (backups.has_struck)
 		return;
 	careless_follow_quorum(reloaded);
 	topics_follow_quorum();

@@ -18,6 +18,7 @@
  *   topics.c     the topics of a seed      records.c   what their records hold, and what compaction may remove
  *   faults.c     which fault comes when   outage.c    one that lasts
  *   history.c    what is committed        inspect.c   compares each replica with it
+ *   epochs.c     the leader epochs that each topic name has had
  */
 #ifndef CSIM_WORLD_H
 #define CSIM_WORLD_H
@@ -126,6 +127,7 @@
 	X(kept_topics, "  that kept the present one") X(replaced_restores, "  changed requests") \
 	X(cancelled_restores, "  cancelled ones") X(restored_letters, "dead letters restored") \
 	X(erasures, "kept topics erased") \
+	X(reused_names, "names passed to another topic") X(checked_positions, "  positions checked after that") \
 	X(used_take_backs, "topics in use taken back") X(fenced_by_take_back, "  transactions aborted by that") \
 	X(lost_backup_objects, "objects of a backup lost") \
 	X(syncs_in_turn, "syncs on saturated volumes") X(steady_states, "steady states judged")
@@ -395,6 +397,8 @@ void topic_choose(struct topic *t, uint32_t number);
 int32_t topic_copies_needed(void);
 /* After each change of world.meta. */
 void topics_follow_quorum(void);
+/* epochs.c: the same, also on a new cluster. reloaded: world.meta was read from a restored or new quorum. */
+void epochs_follow_quorum(bool reloaded);
 /* Does nothing if they run already. */
 void partition_start_clients(struct partition *p);
 

@@ -8,6 +8,7 @@
 #include "base/be.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "meta/histories.h"
 #include "meta/restore_operations.h"
 #include "meta/tiers.h"
 #include "tier/builder.h"
@@ -97,6 +98,9 @@ static void use_backup(const uint8_t *p, size_t n)
 	(void)backup_key_parse(&(struct uuid){ { 0 } }, (struct str){ (const char *)p, (int32_t)n }, &key);
 	if (meta_apply(m, &(struct meta_change){ .path = STR("/topics/t"), .value = { p, (int32_t)n } }) == OK)
 		must(meta_topic(m, STR("t"))->origin.ends.len % ORIGIN_END_BYTES == 0);
+	if (meta_apply(m, &(struct meta_change){ .path = STR("/config/" HISTORIES_NODE),
+						 .value = { p, (int32_t)n } }) == OK)
+		must(m->histories.n <= HISTORIES_MAX && histories_last_epoch(m, STR("other")) < INT32_MAX);
 	if (meta_apply(m, &(struct meta_change){ .path = STR(META_BACKUP_PATH), .value = { p, (int32_t)n } }) == OK)
 		must(meta_backup_find(m, STR(META_BACKUP_PATH)) != NULL);
 	if (meta_apply(m, &(struct meta_change){ .path = STR(META_OPERATIONS_PATH "/t"),

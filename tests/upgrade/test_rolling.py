@@ -19,8 +19,22 @@ from harness.replicas import COMPACTED, SETTINGS, compact_away, move
 from harness.replicated import ReplicatedCluster
 from harness.sharewire import COPY, LETTER_TOPIC, LETTERS_ENABLED, REJECT, Member, configure, read_letters
 from harness.tiered.backups import as_json, destroy, outcome, produce, read, store_of, wait_backed_up
-from harness.tiered.restores import ALL, GOOD, differences, hide_records, now, put_back, restores, wait_downloading
+from harness.tiered.restores import (
+    ALL,
+    GOOD,
+    delete_orders,
+    differences,
+    epoch_end,
+    hide_records,
+    leader_epoch,
+    leader_epochs,
+    now,
+    put_back,
+    restores,
+    wait_downloading,
+)
 
+WITHOUT_HISTORIES = f"{BUILD}/releases/b4d86ff1/build"
 WITHOUT_GATES = f"{BUILD}/releases/fe7ed5b8/build"
 WITHOUT_BUDGET = f"{BUILD}/releases/e36c8fc1/build"
 WITHOUT_EXCHANGES = f"{BUILD}/releases/53427912/build"
@@ -156,7 +170,7 @@ def finalize(cluster):
     wait_for("all nodes are upgraded", lambda: status(cluster)["can_finalize"])
     assert "raised the feature level" in cluster.moldau("upgrade", "finalize").stdout
     for broker in cluster.brokers.values():
-        wait_for("the directory has the level", lambda b=broker: "moldau.feature.level=9" in
+        wait_for("the directory has the level", lambda b=broker: "moldau.feature.level=10" in
                  Path(b.log_dir, "meta.properties").read_text())
 
 
@@ -173,9 +187,9 @@ def count_objects(store):
 
 
 @pytest.mark.parametrize(("earlier", "level"),
-                         [(WITHOUT_GATES, 8), (WITHOUT_BUDGET, 7), (WITHOUT_EXCHANGES, 6), (LAST, 4),
-                          (WITHOUT_LEVELS, 3)],
-                         ids=["0.8.0", "0.7.0", "0.6.0", "0.4.0", "0.3.0"])
+                         [(WITHOUT_HISTORIES, 9), (WITHOUT_GATES, 8), (WITHOUT_BUDGET, 7), (WITHOUT_EXCHANGES, 6),
+                          (LAST, 4), (WITHOUT_LEVELS, 3)],
+                         ids=["0.9.0", "0.8.0", "0.7.0", "0.6.0", "0.4.0", "0.3.0"])
 def test_forward_back_and_forward_under_load(tmp_path, earlier, level):
     with hosts(earlier, store_settings(tmp_path)) as cluster:
         for topic, configs in ("plain", {}), ("txn", {}), ("tiered", TIERED):
@@ -202,8 +216,8 @@ def test_forward_back_and_forward_under_load(tmp_path, earlier, level):
         wait_for("health", lambda: cluster.moldau("health", check=False).returncode == 0)
 
 
-@pytest.mark.parametrize("earlier", [WITHOUT_GATES, WITHOUT_BUDGET, LAST, WITHOUT_LEVELS],
-                         ids=["0.8.0", "0.7.0", "0.4.0", "0.3.0"])
+@pytest.mark.parametrize("earlier", [WITHOUT_HISTORIES, WITHOUT_GATES, WITHOUT_BUDGET, LAST, WITHOUT_LEVELS],
+                         ids=["0.9.0", "0.8.0", "0.7.0", "0.4.0", "0.3.0"])
 def test_every_node_must_be_up_and_upgraded_and_none_can_go_back_afterwards(earlier):
     with hosts(earlier) as cluster:
         cluster.create_topic("plain", PARTITIONS)
@@ -240,7 +254,7 @@ def test_every_node_must_be_up_and_upgraded_and_none_can_go_back_afterwards(earl
 
 
 def test_a_broker_of_the_earlier_release_does_not_make_a_half_done_upgrade_look_finalized():
-    with hosts(WITHOUT_GATES) as cluster:
+    with hosts(WITHOUT_HISTORIES) as cluster:
         restart_quorum_node(cluster, 3, BUILD)
         assert_finalize_refused(cluster, "A broker runs an earlier release")
         restart_broker(cluster, 3, BUILD)
@@ -389,9 +403,7 @@ def test_a_take_back_of_release_0_8_0_keeps_its_origin_and_gaps_wait_for_finaliz
         right = now()
         produce(cluster, "orders", [b"bad payload"] * 8)
         assert take_back("first")[1] == [*GOOD, (2, b"new")]
-        for number in 1, 2, 3:
-            restart_quorum_node(cluster, number, BUILD)
-            restart_broker(cluster, number, BUILD)
+        upgrade_all(cluster)
         with Connection(cluster.bootstrap.split(",")[0]) as connection:
             topic, = connection.call("Metadata", 12, topics=[{"name": "orders"}], with_origins=True)["topics"]
         assert topic["restored_ends"] == topic["gap_ends"] == [2]
@@ -403,6 +415,54 @@ def test_a_take_back_of_release_0_8_0_keeps_its_origin_and_gaps_wait_for_finaliz
         wait_backed_up(cluster)
         kinds, records = take_back("third")
         assert "offset_gap" in kinds and records == [*GOOD, (10, b"new")]
+
+
+def upgrade_all(cluster):
+    for number in 1, 2, 3:
+        restart_quorum_node(cluster, number, BUILD)
+        restart_broker(cluster, number, BUILD)
+
+
+def test_a_topic_that_is_created_again_begins_at_epoch_0_until_finalize():
+    def create_again():
+        cluster.moldau("topics", "delete", "orders")
+        cluster.create_topic("orders")
+        wait_for("the new topic", lambda: leader_epochs(cluster))
+        return leader_epoch(cluster)
+
+    with hosts(WITHOUT_HISTORIES) as cluster:
+        cluster.create_topic("orders")
+        upgrade_all(cluster)
+        assert create_again() == 0
+        for build in WITHOUT_HISTORIES, BUILD:
+            restart_broker(cluster, 1, build)
+        finalize(cluster)
+        last = leader_epoch(cluster)
+        assert create_again() > last
+
+
+@pytest.mark.parametrize("earlier", [WITHOUT_HISTORIES, WITHOUT_GATES], ids=["0.9.0", "0.8.0"])
+@pytest.mark.parametrize("is_deleted", [False, True], ids=["taken back", "deleted"])
+def test_a_topic_that_an_earlier_release_has_restored_is_restored_again(tmp_path, earlier, is_deleted):
+    with hosts(earlier, store_settings(tmp_path) | {"backup.interval.ms": 500}) as cluster:
+        cluster.store = tmp_path
+        cluster.create_topic("orders")
+        produce(cluster, "orders", [b"payload"] * 2)
+        wait_backed_up(cluster)
+        original_epoch = leader_epoch(cluster)
+        cluster.moldau("topics", "restore", "orders", "--at", now(), "--yes", "--keep-as", "first")
+        produce(cluster, "orders", [b"new"])
+        restored_epoch = leader_epoch(cluster)
+        wait_backed_up(cluster)
+        point = now()
+        if is_deleted:
+            delete_orders(cluster)
+        upgrade_all(cluster)
+        finalize(cluster)
+        options = [] if is_deleted else ["--at", point, "--yes", "--keep-as", "second"]
+        cluster.moldau("topics", "restore", "orders", *options)
+        assert read(cluster, "orders") == [*GOOD, (2, b"new")] and leader_epoch(cluster) > restored_epoch
+        assert (epoch_end(cluster, original_epoch), epoch_end(cluster, restored_epoch)) == (0, 3)
 
 
 def test_streams_groups_wait_for_finalize():
@@ -518,7 +578,7 @@ def install(build):
 
 @isolated
 def test_an_upgrade_that_the_earlier_control_plane_has_begun_leaves_no_node_behind():
-    install(WITHOUT_GATES)
+    install(WITHOUT_HISTORIES)
     plane = ControlPlane()
     plane.command[0] = os.path.abspath("bin/moldau-control")
     with plane:

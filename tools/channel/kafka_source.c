@@ -127,6 +127,7 @@ static void take_origin(struct kafka_source *source, const struct metadata_respo
 	int32_t n = min(topic->restored_ends_n, topic->gap_ends_n);
 
 	source->restored_from = topic->restored_from;
+	source->is_created = topic->is_created;
 	for (int32_t p = 0; p < n && p < topic->partitions_n; p++)
 		source->leaders[p].gap = (struct offset_gap){ max(topic->restored_ends[p], 0),
 							      max(topic->gap_ends[p], 0) };
@@ -177,7 +178,7 @@ static int describe_topic(struct source *port, struct topic_description *ret, ch
 	if (err == OK)
 		err = take_leaders(source, call.response, why);
 	kafka_source_end_call(&call);
-	*ret = (struct topic_description){ source->topic_id, (int32_t)source->leaders_n };
+	*ret = (struct topic_description){ source->topic_id, (int32_t)source->leaders_n, source->is_created };
 	return err;
 }
 

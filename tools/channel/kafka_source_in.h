@@ -27,6 +27,7 @@ struct kafka_source {
 
 	struct uuid topic_id;
 	struct uuid restored_from;	/* zero: the brokers name no origin */
+	bool is_created;		/* as in struct topic_description */
 	struct leader *leaders;		/* by partition */
 	size_t leaders_n;
 

@@ -222,10 +222,25 @@ static void hide_if_unstable(struct greq *q, struct gshard *sh, fetched_group *g
 		g->error_code = error;
 }
 
-static void fill(fetched_part *to, int32_t partition, const struct offset_found *f)
+/*
+ * Some clients commit leader epoch 0 where they know none, such as Sarama before 1.42.1. In a topic that began above 0,
+ * a Java consumer would take that for a position in an earlier topic, and read all records again (EPOCH-4).
+ */
+static int32_t correct_epoch(const struct greq *q, struct str topic, int32_t leader_epoch)
+{
+	struct image_topic t;
+
+	if (leader_epoch != 0 || !q->p->im || !image_topic_by_name(q->p->im, topic, &t))
+		return leader_epoch;
+	return t.origin.first_epoch > 0 ? -1 : 0;
+}
+
+static void fill(const struct greq *q, struct str topic, fetched_part *to, int32_t partition,
+		 const struct offset_found *f)
 {
 	*to = (fetched_part){ .partition_index = partition, .committed_offset = f->offset,
-			      .committed_leader_epoch = f->leader_epoch, .metadata = f->metadata };
+			      .committed_leader_epoch = correct_epoch(q, topic, f->leader_epoch),
+			      .metadata = f->metadata };
 }
 
 static void on_offset(void *ctx, struct str topic, const struct uuid *id, int32_t partition,
@@ -261,7 +276,7 @@ static void on_offset(void *ctx, struct str topic, const struct uuid *id, int32_
 		t->partitions_n = 0;
 		return;
 	}
-	fill(&t->partitions[t->partitions_n], partition, f);
+	fill(x->q, topic, &t->partitions[t->partitions_n], partition, f);
 	hide_if_unstable(x->q, x->sh, x->g, topic, &t->partitions[t->partitions_n++]);
 }
 
@@ -307,7 +322,7 @@ static bool fetch_topic(struct greq *q, struct gshard *sh, fetched_group *g, str
 
 		if (sh && !(by_id && e))
 			shard_offset(sh->s, g->group_id, name, &id, parts[i], &f);
-		fill(&to->partitions[i], parts[i], &f);
+		fill(q, name, &to->partitions[i], parts[i], &f);
 		to->partitions[i].error_code = by_id && e == KAFKA_UNKNOWN_TOPIC_ID ? e : error;
 		if (awaits_restore && f.offset < 0)
 			to->partitions[i].error_code = KAFKA_UNSTABLE_OFFSET_COMMIT;

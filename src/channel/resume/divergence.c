@@ -14,7 +14,7 @@
 #include "channel/resume/plan.h"
 
 #define EARLIER_LOGS_MAX 4
-/* A restore lifts the epochs to the seconds since 2020. No topic that was merely created has had so many leaders. */
+/* A restore lifts the epochs to the seconds since 2020. */
 #define RESTORED_EPOCH_LEAST 100000000
 
 enum { SHARED_END, DELIVERED_END };
@@ -94,7 +94,7 @@ static void part_from_earlier_log(const struct facts *facts, size_t partition, s
 }
 
 /*
- * A restore gives all records a new epoch. Where BACKUP-22 does not apply, the log then seems to have parted at its
+ * A restore gives all records a new epoch. Where EPOCH-2 does not apply, the log then seems to have parted at its
  * start, or at the end of its tiered part. A restore also takes the group back to an offset between there and the
  * channel's, which an election does not.
  */
@@ -234,9 +234,12 @@ static bool has_all_marks(const struct facts *facts, size_t n)
 	return facts->has_current_note;
 }
 
-static bool has_restored_epochs(const struct plan *plan)
+/* A topic that was created empty has high epochs too if a restored topic had its name before. Its origin says so. */
+static bool may_be_restored(const struct channel *ch, const struct plan *plan)
 {
-	return plan->ranges[0].epoch >= RESTORED_EPOCH_LEAST && !mutant(TAKES_RESTORED_FOR_NEW);
+	if (ch->topic.is_created || mutant(TAKES_RESTORED_FOR_NEW))
+		return false;
+	return plan->ranges[0].epoch >= RESTORED_EPOCH_LEAST;
 }
 
 /* A topic's deletion deletes its groups' offsets, so a note has come with a restore or through a mirror. */
@@ -244,7 +247,7 @@ static bool is_new_topic(const struct facts *facts, const struct plan *plan)
 {
 	if (!facts->has_new_id || facts->has_same_record || facts->group->series[0])
 		return false;
-	return !has_restored_epochs(plan);
+	return !may_be_restored(facts->ch, plan);
 }
 
 static const char *name_basis(const struct plan *plan)
@@ -274,7 +277,7 @@ int divergence_find(struct channel *ch, const struct group_view *group, struct p
 		return OK;
 	}
 	place_note(&facts);
-	if (facts.has_new_id && has_restored_epochs(plan) && !has_all_marks(&facts, plan->n))
+	if (facts.has_new_id && may_be_restored(ch, plan) && !has_all_marks(&facts, plan->n))
 		err = read_recorded_ends(&facts, plan->n);
 	for (size_t i = 0; err == OK && i < plan->n; i++)
 		err = find_bounds(&facts, i, plan);

@@ -8,6 +8,7 @@
 #include "meta/admin/upgrade.h"
 #include "meta/deleted_topics.h"
 #include "meta/directories.h"
+#include "meta/histories.h"
 #include "meta/level.h"
 #include "meta/mirrors.h"
 #include "meta/origin.h"
@@ -452,7 +453,13 @@ static void release_positions(struct control *x, struct str name)
 	put_download(x, t, &download);
 }
 
-/* True: an earlier run has created it. One that a client has created has a lower leader epoch. */
+/* False also for a topic that a client has created. Below feature level 10, only its low leader epoch shows that. */
+static bool was_restored(const struct meta_topic *t)
+{
+	return !t->origin.facts.is_created && t->parts_n > 0 && t->parts[0].leader_epoch >= RESTORE_EPOCH_MARGIN;
+}
+
+/* True: an earlier run has created it. */
 static bool resume_topic(struct control *x, struct str name, const struct backup_download *wanted)
 {
 	const struct backup_state *state = meta_backup_state(x->m);
@@ -460,8 +467,7 @@ static bool resume_topic(struct control *x, struct str name, const struct backup
 	struct backup_download download;
 
 	if (!t || !topic_is_restoring(t->mirror))
-		return t && state->is_restoring && (uuid_eq(&t->id, &wanted->topic_id) ||
-		       (t->parts_n > 0 && t->parts[0].leader_epoch >= RESTORE_EPOCH_MARGIN));
+		return t && state->is_restoring && (uuid_eq(&t->id, &wanted->topic_id) || was_restored(t));
 	if (!decode(x, &wire_backup_download, t->mirror.record, &download) ||
 	    !uuid_eq(&download.topic_id, &wanted->topic_id) || (download.until_ms < 0) != (wanted->until_ms < 0))
 		return false;
@@ -585,11 +591,15 @@ static void restore_topic(struct control *x, const struct restore_backup_request
 	bool undeletes = may_undelete(x, q, &topic, &download, &deleted);
 	struct create_topics_request_creatable_topic plan = plan_topic(x, q->name, &topic);
 	const struct meta_operation *node = meta_operation_by_id(x->m, &q->operation_id);
+	bool takes_back = node && node->op.takes_back;
+	int32_t last_epoch = histories_last_epoch(x->m, q->name);
 
+	if (takes_back)
+		last_epoch = max(last_epoch, histories_last_epoch(x->m, node->op.name));
 	x->new_mirrors = &lock;
 	x->new_topic_id = adopts || undeletes ? &topic.id : NULL;
-	x->new_leader_epoch = meta_restored_epoch(q->leader_epoch, x->now_ms);
-	if (node && node->op.takes_back)
+	x->new_leader_epoch = meta_restored_epoch(max(q->leader_epoch, last_epoch), x->now_ms);
+	if (takes_back)
 		control_create_beside(x, node->op.name, plan, &created);
 	else
 		control_create_topics(x, &(struct create_topics_request){ .topics = &plan, .topics_n = 1 }, &created);
@@ -645,7 +655,7 @@ static void release_topic(struct control *x, const struct restore_backup_request
 	const struct meta_operation *node = meta_operation_by_name(x->m, q->name);
 	bool has_operation = node && restore_is_running(&node->op) && uuid_eq(&node->op.new_id, &t->id);
 	const struct restore_operation *op = has_operation ? &node->op : NULL;
-	struct meta_origin origin = meta_complete_origin(t, NULL, op, x->now_ms, x->arena);
+	struct meta_origin origin = meta_complete_origin(x->m, t, NULL, op, x->now_ms, x->arena);
 
 	control_touch_topics(x);
 	meta_put_mirror_topic(&value, &t->id, t->parts_n, t->directory, &origin, (struct topic_mirror){ 0 });

@@ -5,6 +5,8 @@
 #include "base/minmax.h"
 #include "meta/admin/backup_requests.h"
 #include "meta/directories.h"
+#include "meta/histories.h"
+#include "meta/level.h"
 #include "meta/mirrors.h"
 #include "meta/tiers.h"
 #include "wire/kafka_error.h"
@@ -12,15 +14,6 @@
 #define NODE_BYTES 4096
 
 typedef struct create_topics_request_creatable_replica_assignment assignment;
-
-static int32_t find_highest_epoch(const struct meta_topic *t)
-{
-	int32_t highest = -1;
-
-	for (int32_t p = 0; p < t->parts_n; p++)
-		highest = max(highest, t->parts[p].leader_epoch);
-	return highest;
-}
 
 /* ---- beside ---- */
 
@@ -42,12 +35,6 @@ void control_create_beside(struct control *x, struct str final_name, struct crea
 
 	x->final_name = final_name;
 	if (present && present->parts_n > 0) {
-		int32_t present_epoch = find_highest_epoch(present);
-
-		/* BACKUP-23: the backup may not know the present topic yet. */
-		if (x->new_leader_epoch <= present_epoch)
-			x->new_leader_epoch = meta_restored_epoch(present_epoch, x->now_ms);
-
 		placed.num_partitions = -1;
 		placed.replication_factor = -1;
 		placed.assignments_n = plan.num_partitions;
@@ -74,6 +61,15 @@ struct str control_find_exchange_obstacle(struct control *x, const struct meta_t
 		if (restored->parts[p].leader < 0)
 			return control_num(x, "Partition ", p, " of the restored topic has no leader.", 0, "");
 	return STR_NULL;
+}
+
+bool control_has_overtaken(struct control *x, const struct meta_topic *present, const struct meta_topic *restored)
+{
+	/* An earlier release may have created the restored topic, with less room than RESTORE_EPOCH_MARGIN. */
+	if (meta_level(x->m) < META_LEVEL_HISTORIES || !meta_origin_is_recorded(&restored->origin))
+		return false;
+	/* The exchange itself takes one more epoch. */
+	return history_of_topic(x->m, present, x->arena).last_epoch + 1 >= restored->origin.facts.first_epoch;
 }
 
 /* A new leader epoch makes clients ask for the metadata again. Without a leader, the election will bring one. */
@@ -172,18 +168,22 @@ static void move_topic(struct control *x, const struct meta_topic *t, const stru
 void control_exchange_topics(struct control *x, const struct restore_operation *op, const struct meta_topic *present,
 			     const struct meta_topic *restored)
 {
-	const struct meta_origin origin = meta_complete_origin(restored, present, op, x->now_ms, x->arena);
+	const struct meta_origin origin = meta_complete_origin(x->m, restored, present, op, x->now_ms, x->arena);
 	struct meta_origin kept = { .ends = { NULL, 0 } };
-	int32_t kept_epoch = find_highest_epoch(present) + 1;
+	int32_t kept_epoch = history_of_topic(x->m, present, x->arena).last_epoch + 1;
 	uint32_t pairs;
 
 	/* Below feature level 9, earlier releases have to read both nodes. */
-	if (meta_origin_is_recorded(&origin))
+	if (meta_origin_is_recorded(&origin)) {
 		kept.facts.exchanged_ms = x->now_ms;
+		kept.facts.first_epoch = present->origin.facts.first_epoch;
+		kept.facts.is_created = present->origin.facts.is_created;
+	}
 	/* BACKUP-16: no client has written to the successor, and the present topic keeps files of its own. */
 	must(topic_is_restoring(restored->mirror));
 	must(strcmp(meta_topic_directory(present), meta_topic_directory(restored)) != 0);
 	control_touch_topics(x);
+	histories_end(x, &present, 1);
 	move_topic(x, present, restored, &kept, present->mirror);
 	move_topic(x, restored, present, &origin, (struct topic_mirror){ MIRROR_TOPIC_NONE, { NULL, 0 } });
 	for (int32_t p = 0; p < max(present->parts_n, restored->parts_n); p++)

@@ -5,14 +5,16 @@
 #include "meta/admin/admin.h"
 #include "meta/origin.h"
 
-/*
- * Creates the topic that is to be called final_name, with leader epochs above those of the one that has that name, and
- * if possible on its brokers.
- */
+/* Creates the topic that is to be called final_name, if possible on the brokers of the one that has that name. */
 void control_create_beside(struct control *x, struct str final_name, struct create_topics_request_creatable_topic plan,
 			   struct create_topics_response *ret);
 /* Why the two cannot be exchanged at the moment; null: they can. */
 struct str control_find_exchange_obstacle(struct control *x, const struct meta_topic *restored);
+/*
+ * Whether elections during the download have raised the present topic's leader epochs to those of the restored topic.
+ * A consumer's epoch would then no longer tell which of the two it has read (EPOCH-1), so they must not be exchanged.
+ */
+bool control_has_overtaken(struct control *x, const struct meta_topic *present, const struct meta_topic *restored);
 /* Each keeps its id, replicas, directory and settings. The restored one is released to clients. */
 void control_exchange_topics(struct control *x, const struct restore_operation *op, const struct meta_topic *present,
 			     const struct meta_topic *restored);

@@ -3,6 +3,7 @@
 
 #include "base/minmax.h"
 #include "meta/admin/upgrade.h"
+#include "meta/histories.h"
 #include "meta/level.h"
 #include "meta/mirrors.h"
 #include "meta/origin.h"
@@ -50,6 +51,36 @@ static void put_removed_floors(struct control *x, const struct meta_topic *t, co
 	control_op(x, META_SET, control_path(x, "/topics", q->name, -1), &value, t->version);
 }
 
+static bool raises_floor(const struct meta_topic *t, const struct restore_backup_request *q, int32_t partition)
+{
+	return partition < q->floors_n && q->floors[partition] > t->parts[partition].offset_floor;
+}
+
+/* The floors of a topic that is in use rise only for an accepted loss. */
+static bool accepts_loss(const struct meta_topic *t, const struct restore_backup_request *q)
+{
+	for (int32_t p = 0; p < t->parts_n && !topic_is_restoring(t->mirror); p++)
+		if (raises_floor(t, q, p))
+			return true;
+	return false;
+}
+
+/*
+ * A consumer that reads on after a loss has not seen the lost records, and a later restore may bring them back. Its
+ * leader epoch must show that, so the loss begins a new history (EPOCH-3). Returns the first epoch of that history.
+ */
+static int32_t begin_history(struct control *x, const struct meta_topic *t)
+{
+	struct meta_origin origin = meta_find_origin(x->m, t, x->arena);
+	struct buf value;
+
+	origin.facts.first_epoch = history_of_topic(x->m, t, x->arena).last_epoch + 1;
+	control_touch_topics(x);
+	meta_put_mirror_topic(&value, &t->id, t->parts_n, t->directory, &origin, t->mirror);
+	control_op(x, META_SET, control_path(x, "/topics", str_of(t->name), -1), &value, t->version);
+	return origin.facts.first_epoch;
+}
+
 int16_t control_raise_floors(struct control *x, const struct restore_backup_request *q, struct str *ret_message)
 {
 	const struct meta_topic *t = meta_topic(x->m, q->name);
@@ -62,13 +93,21 @@ int16_t control_raise_floors(struct control *x, const struct restore_backup_requ
 		return KAFKA_POLICY_VIOLATION;
 	if (topic_is_restoring(t->mirror) && q->floors_n > t->parts_n)
 		put_removed_floors(x, t, q);
+	bool begins_history = accepts_loss(t, q);
+	int32_t first_epoch = begins_history ? begin_history(x, t) : -1;
+
 	control_check_topics(x);
-	for (int32_t p = 0; p < min(q->floors_n, t->parts_n); p++) {
+	for (int32_t p = 0; p < t->parts_n; p++) {
 		struct meta_part part = t->parts[p];
 
-		if (q->floors[p] <= part.offset_floor)
+		if (!raises_floor(t, q, p) && !begins_history)
 			continue;
-		part.offset_floor = q->floors[p];
+		if (raises_floor(t, q, p))
+			part.offset_floor = q->floors[p];
+		if (begins_history) {
+			part.leader_epoch = first_epoch;
+			part.hands_over = false;
+		}
 		part.partition_epoch++;
 		buf_init(&value, NODE_BYTES);
 		meta_put_part(&value, &part);

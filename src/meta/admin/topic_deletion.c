@@ -4,6 +4,7 @@
 #include "meta/admin/refuse.h"
 #include "meta/admin/backup_requests.h"
 #include "meta/deleted_topics.h"
+#include "meta/histories.h"
 #include "wire/kafka_error.h"
 
 /* The topics whose ids the request gives, in its order: one pass over the cluster's. */
@@ -65,13 +66,11 @@ static void put_delete(struct control *x, const struct meta_topic *t)
 {
 	struct str name = str_of(t->name);
 	const struct meta_conf *c = meta_conf(x->m, "topics", name);
-	/* BACKUP-11: the backup's node names the leaders and in-sync followers, which must be the last ones. */
-	bool keeps_logs = control_keeps_deleted_logs(x->m, x->conf);
 
 	control_touch_topics(x);
+	/* The recorded epochs (EPOCH-1), and the leaders in the backup's node (BACKUP-11), must be the last ones. */
 	for (int32_t i = 0; i < t->parts_n; i++)
-		control_op(x, META_DELETE, control_path(x, "/topics", name, i), NULL,
-			   keeps_logs ? t->parts[i].version : -1);
+		control_op(x, META_DELETE, control_path(x, "/topics", name, i), NULL, t->parts[i].version);
 	control_op(x, META_DELETE, control_path(x, "/topics", name, -1), NULL, t->version);
 	if (c)
 		control_op(x, META_DELETE, control_path(x, "/config/topics", name, -1), NULL, c->version);
@@ -134,6 +133,8 @@ void control_delete_topics(struct control *x, const struct delete_topics_request
 	struct str *msg = control_alloc(x, (size_t)n, sizeof *msg);
 	const uint8_t *twice = find_named_twice(x, q, n, msg);
 	const struct meta_topic **by_id = names ? NULL : find_topics_by_id(x, q, n);
+	const struct meta_topic **deleted = control_alloc(x, (size_t)n, sizeof(void *));
+	uint32_t deleted_n = 0;
 
 	wire_init(&wire_delete_topics_response, res);
 	res->responses = control_alloc(x, (size_t)n, sizeof *res->responses);
@@ -158,7 +159,9 @@ void control_delete_topics(struct control *x, const struct delete_topics_request
 			a->name = control_text(x, "", str_of(t->name), "");
 			a->topic_id = t->id;
 			put_delete(x, t);
+			deleted[deleted_n++] = t;
 		}
 	}
 	deleted_topics_record(x, res);
+	histories_end(x, deleted, deleted_n);
 }

@@ -6,6 +6,7 @@
 #include "meta/admin/refuse.h"
 #include "meta/admin/upgrade.h"
 #include "meta/directories.h"
+#include "meta/histories.h"
 #include "meta/kafka_rule.h"
 #include "meta/mirrors.h"
 #include "meta/level.h"
@@ -419,20 +420,31 @@ static const char *choose_directory(struct control *x, struct str name, const st
 	return meta_make_directory(name, id, control_alloc(x, META_NAME_MAX + 1, 1)).p;
 }
 
+/* A restore has chosen its first epoch already. Any other topic begins just above the name's last one (EPOCH-1). */
+static struct topic_origin plan_origin(struct control *x, struct str name, struct topic_mirror mirror)
+{
+	enum meta_level level = meta_level(x->m);
+
+	if (topic_is_restoring(mirror))
+		return (struct topic_origin){ .first_epoch = level >= META_LEVEL_GATES ? x->new_leader_epoch : 0 };
+	if (level < META_LEVEL_HISTORIES)
+		return (struct topic_origin){ .first_epoch = 0 };
+	return (struct topic_origin){ .first_epoch = histories_last_epoch(x->m, name) + 1,
+				      .is_created = mirror.state == MIRROR_TOPIC_NONE };
+}
+
 static void put_new_topic(struct control *x, struct str name, const struct plan *p, const struct uuid *id, int32_t idx)
 {
 	const struct topic_mirror mirror = x->new_mirrors ? x->new_mirrors[idx] : (struct topic_mirror){ 0 };
-	struct meta_origin origin = { .ends = { NULL, 0 } };
+	const struct meta_origin origin = { .facts = plan_origin(x, name, mirror) };
 	struct buf b;
 
-	if (topic_is_restoring(mirror) && meta_level(x->m) >= META_LEVEL_GATES)
-		origin.facts.first_epoch = x->new_leader_epoch;
 	control_touch_topics(x);
 	meta_put_mirror_topic(&b, id, p->parts, choose_directory(x, name, id), &origin, mirror);
 	control_op(x, META_CREATE, control_path(x, "/topics", name, -1), &b, -1);
 	struct meta_part part = part_template(x, STR(""), p);
 
-	part.leader_epoch = x->new_leader_epoch;
+	part.leader_epoch = max(x->new_leader_epoch, origin.facts.first_epoch);
 	for (int32_t i = 0; i < p->parts; i++)
 		put_new_part(x, name, i, part, &p->replicas[i]);
 	const struct meta_conf *left = meta_conf(x->m, "topics", name);	/* by one that was deleted as it was set */
@@ -640,8 +652,8 @@ static int16_t grow_one(struct control *x, const struct create_partitions_reques
 	/* Clients may remember partitions of these numbers that a restore has lost. */
 	if (x->m->restore.present)
 		part.leader_epoch = meta_restore_first_epoch(&x->m->restore, 0);
-	/* A restore of the topic may have removed them. A client that remembers a higher epoch would ignore them. */
-	if (t->origin.facts.first_epoch > 0 && !mirror_is_read_only(t->mirror))
+	/* An earlier topic of this name may have had them. A client that remembers a higher epoch would ignore them. */
+	if (t->origin.facts.first_epoch > 0)
 		part.leader_epoch = max(part.leader_epoch, t->parts[0].leader_epoch);
 	for (int32_t i = 0; i < more; i++) {
 		/* A consumer that remembers a higher offset would skip records. A mirror keeps its source's offsets. */

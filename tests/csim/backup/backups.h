@@ -7,6 +7,7 @@
  *   requests.c  the same operator, when the cluster carries restores out: he repeats, changes and cancels them
  *   take_back.c takes a topic of the new cluster back while it is in use; users.c has its clients
  *   erasure.c   then erases the kept topic from the store
+ *   name_reuse.c  passes one name from topic to topic, by deletions, creations and restores
  */
 #ifndef CSIM_BACKUPS_H
 #define CSIM_BACKUPS_H
@@ -92,5 +93,9 @@ void backups_request_topic(const struct backups_plan plans[2], const struct back
 /* ---- take_back.c ---- */
 
 void backups_take_back_in_use(void);
+
+/* ---- name_reuse.c ---- */
+
+void backups_reuse_name(void);
 
 #endif

@@ -69,17 +69,6 @@ static void on_delete(void *ctx, const struct sim_object *object)
 	erasure.has_successor_point = true;
 }
 
-static void delete_kept_topic(void)
-{
-	struct delete_topics_request_delete_topic_state topic = { .name = STR(KEPT_TOPIC) };
-	const struct delete_topics_request request = { .topics = &topic, .topics_n = 1, .timeout_ms = 1000 };
-	struct delete_topics_response response;
-
-	backups_await("the cluster does not delete", topic.name);
-	for (; meta_topic(world.meta, topic.name); backups_run_for(5 * MS))
-		backups_call(NULL, KAFKA_DELETE_TOPICS, &request, &response);
-}
-
 /* A broker that lags refuses it. The node goes by itself if the backup expires. */
 static void delete_backup(const char *name)
 {
@@ -107,7 +96,7 @@ void erasure_run(void)
 	erasure.refused_until_us = world.sim.now_us + random_between(0, 30 * SECONDS);
 	if (one_in(2))
 		take_back_cause_fault();
-	delete_kept_topic();
+	calls_delete_topic(KEPT_TOPIC);
 	delete_backup(names[first]);
 	if (one_in(4))
 		backups_run_for(random_between(0, 2 * SECONDS));

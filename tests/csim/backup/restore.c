@@ -709,4 +709,7 @@ void backups_lose_all_and_restore(void)
 	op.client.commits_with_epoch = true;
 	if (careless.kind == CARELESS_NONE)
 		backups_take_back_in_use();
+	op.deadline_us = world.sim.now_us + PATIENCE_US;
+	if (careless.kind == CARELESS_NONE && backups.retention_ms == BACKUPS_WEEK_MS)
+		backups_reuse_name();
 }

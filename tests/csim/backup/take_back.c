@@ -15,7 +15,6 @@
 #include "wire/kafka_error.h"
 
 #define ACTIONS_MAX 30
-#define LOG_BYTES_MAX (1 << 18)
 #define SETTLING_US (10 * SECONDS)	/* for followers and markers, after the faults */
 
 static struct {
@@ -111,31 +110,6 @@ static void check_copies(void)
 
 /* ---- reading ---- */
 
-static const struct fetch_response_partition_data *try_fetch(const char *name, int64_t offset)
-{
-	static struct fetch_response response;
-	const struct meta_topic *t = meta_topic(world.meta, str_of(name));
-	struct fetch_request_fetch_partition partition;
-	struct fetch_request request;
-
-	if (!t)
-		violation("TAKE-BACK", "%s is missing", name);
-	struct fetch_request_fetch_topic topic = { .topic_id = t->id, .partitions = &partition, .partitions_n = 1 };
-
-	wire_init(&wire_fetch_request_fetch_partition, &partition);
-	partition.fetch_offset = offset;
-	partition.partition_max_bytes = LOG_BYTES_MAX;
-	wire_init(&wire_fetch_request, &request);
-	request.isolation_level = 1;
-	request.topics = &topic;
-	request.topics_n = 1;
-	if (t->parts[0].leader < 0 || !backups_try_call(t->parts[0].leader, KAFKA_FETCH, &request, &response))
-		return NULL;
-	if (response.responses_n != 1 || response.responses[0].partitions[0].error_code != KAFKA_NONE)
-		return NULL;
-	return response.responses[0].partitions;
-}
-
 /* Each transaction has one batch. */
 static bool is_aborted(const struct fetch_response_partition_data *data, const struct batch_head *head)
 {
@@ -152,7 +126,7 @@ static bool try_read(const char *name, bool *ret)
 	struct batch_head head;
 
 	for (int64_t offset = 0;;) {
-		const struct fetch_response_partition_data *data = try_fetch(name, offset);
+		const struct fetch_response_partition_data *data = calls_try_fetch(name, offset);
 
 		if (!data || data->last_stable_offset < data->high_watermark)
 			return false;
@@ -219,31 +193,13 @@ static void check_positions(bool is_exchanged)
 		violation("TAKE-BACK-GROUP", "the restored topic has position %lld", (long long)position);
 }
 
-/* False: no leader has responded. */
-static bool try_find_epoch_end(int32_t epoch, int64_t *ret)
-{
-	const struct meta_topic *t = meta_topic(world.meta, STR(USED_TOPIC));
-	struct offset_for_leader_epoch_request_offset_for_leader_partition partition = { .current_leader_epoch = -1,
-											 .leader_epoch = epoch };
-	struct offset_for_leader_epoch_request_offset_for_leader_topic topic = { STR(USED_TOPIC), &partition, 1 };
-	const struct offset_for_leader_epoch_request request = { .replica_id = -1, .topics = &topic, .topics_n = 1 };
-	struct offset_for_leader_epoch_response response;
-
-	if (t->parts[0].leader < 0)
-		return false;
-	if (!backups_try_call(t->parts[0].leader, KAFKA_OFFSET_FOR_LEADER_EPOCH, &request, &response))
-		return false;
-	*ret = response.topics[0].partitions[0].end_offset;
-	return response.topics[0].partitions[0].error_code == KAFKA_NONE;
-}
-
-/* TAKE-BACK-EPOCH (BACKUP-22) */
+/* TAKE-BACK-EPOCH (EPOCH-2) */
 static void check_former_epoch(void)
 {
 	int64_t end;
 
 	backups_await("no leader validates a position in", STR(USED_TOPIC));
-	while (!try_find_epoch_end(scene.first_epoch, &end))
+	while (!calls_try_find_epoch_end(USED_TOPIC, scene.first_epoch, &end))
 		backups_run_for(50 * MS);
 	if (end != scene.early_records)
 		violation("TAKE-BACK-EPOCH", "a consumer of the kept topic would go on at offset %lld, and not at %u",
@@ -251,42 +207,6 @@ static void check_former_epoch(void)
 }
 
 /* ---- the operator ---- */
-
-static void create_topic(void)
-{
-	int16_t replicas = (int16_t)min(world.n_brokers, 3U);
-	struct create_topics_request_creatable_topic_config settings[] = {
-		{ STR("min.insync.replicas"), replicas > 1 ? STR("2") : STR("1") },
-		{ STR("durability"), STR("quorum") },
-		{ STR("retention.ms"), STR("-1") },
-	};
-	struct create_topics_request_creatable_topic topic = { .name = STR(USED_TOPIC),
-							       .num_partitions = 1,
-							       .replication_factor = replicas,
-							       .configs = settings,
-							       .configs_n = sizeof settings / sizeof *settings };
-	const struct create_topics_request request = { .topics = &topic, .topics_n = 1, .timeout_ms = 1000 };
-	struct create_topics_response response;
-	const struct meta_topic *t;
-
-	backups_await("the cluster does not create", STR(USED_TOPIC));
-	for (; !(t = meta_topic(world.meta, STR(USED_TOPIC))); backups_run_for(50 * MS))
-		backups_call(NULL, KAFKA_CREATE_TOPICS, &request, &response);
-	scene.first_id = t->id;
-	scene.replicas = t->parts[0].replicas;
-	scene.first_epoch = t->parts[0].leader_epoch;
-}
-
-/* Returns the time of a complete point that has all that was acknowledged. */
-static int64_t await_point(void)
-{
-	int64_t number = meta_backup_round(world.meta)->number;
-
-	backups_await("the new cluster makes no point of", STR(USED_TOPIC));
-	while (meta_backup_round(world.meta)->complete_number <= number)
-		backups_run_for(20 * MS);
-	return meta_backup_round(world.meta)->point_ms;
-}
 
 static const struct restore_operation *find_operation(void)
 {
@@ -439,12 +359,16 @@ static void act(void)
 
 static void use_topic(void)
 {
-	create_topic();
+	const struct meta_topic *t = calls_create_topic(USED_TOPIC);
+
+	scene.first_id = t->id;
+	scene.replicas = t->parts[0].replicas;
+	scene.first_epoch = t->parts[0].leader_epoch;
 	for (uint32_t n = 1 + random_below(4); n > 0; n--)
 		users_produce();
 	users_set_position(EARLY_POSITION);
 	scene.early_records = users.records_n;
-	scene.point_ms = await_point();
+	scene.point_ms = calls_await_point();
 	scene.point_sequence = meta_backup_round(world.meta)->point_sequence;
 	backups_run_for(2 * MS);
 	users_set_position(LATE_POSITION);

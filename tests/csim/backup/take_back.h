@@ -1,4 +1,4 @@
-/* take_back.h - what take_back.c and the clients of its topic, in users.c, share. */
+/* take_back.h - what the scenes on the new cluster share: take_back.c with its clients, and name_reuse.c. */
 #ifndef CSIM_TAKE_BACK_H
 #define CSIM_TAKE_BACK_H
 
@@ -8,6 +8,7 @@
 #define KEPT_TOPIC "used-kept"
 #define USED_RECORDS_MAX 200
 #define USED_VALUE_BYTES 16
+#define LOG_BYTES_MAX (1 << 18)
 #define EARLY_POSITION 1		/* the group's at the point */
 #define LATE_POSITION 1000		/* and its next one */
 
@@ -41,6 +42,14 @@ void users_leave_group(void);
 void users_set_position(int64_t position);
 /* -1: the group has none. */
 int64_t users_fetch_position(const char *topic);
+
+/* calls.c. All of these run the simulator. The first two ask partition 0, and fail if no leader responds. */
+const struct fetch_response_partition_data *calls_try_fetch(const char *name, int64_t offset);
+bool calls_try_find_epoch_end(const char *name, int32_t epoch, int64_t *ret);
+const struct meta_topic *calls_create_topic(const char *name);
+void calls_delete_topic(const char *name);
+/* Returns the time of a complete point that has all that was acknowledged. */
+int64_t calls_await_point(void);
 
 /* False: the object belongs to no backup. A clone has another backup id than its original. */
 bool take_back_parse_key(const struct sim_object *object, struct tier_key *ret);

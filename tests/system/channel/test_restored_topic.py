@@ -98,6 +98,23 @@ def test_the_points_ends_decide_whatever_the_answer_and_the_timestamps_are(tiere
         assert "undone_rows" not in channel.restart({}).wait_state("ACTIVE")
 
 
+def test_a_topic_that_is_created_after_a_restored_one_is_known_to_be_new(tiered, channels):
+    """Its leader epochs are as high as those of a restored topic."""
+    cluster = tiered(settings=FAST)
+    cluster.create_topic("orders", partitions=1)
+    with LakeMock() as lake:
+        produce(cluster.bootstrap, "orders", numbered(0, 10))
+        cluster.moldau("topics", "restore", "orders", "--at", make_point(cluster), "--yes")
+        channel = start_table(cluster, lake, channels)
+        channel.wait_rows(10)
+        channel.stop()
+        cluster.moldau("topics", "delete", "orders")
+        cluster.create_topic("orders", partitions=1)
+        produce(cluster.bootstrap, "orders", numbered(10, 25))
+        assert count_offsets(channel.start().wait_plan())[:3] == [0, 0, 15]
+        channel.resume(None).wait_rows(25)
+
+
 def test_an_expired_gap_is_not_reported_as_missed(tiered, channels):
     cluster = tiered(settings=FAST)
     cluster.create_topic("orders", partitions=1)

@@ -19,9 +19,13 @@ from harness.tiered.restores import (
     BACK,
     UNKNOWN_MEMBER_ID,
     UNKNOWN_TOPIC_ID,
+    ask_for_epoch_end,
+    delete_orders,
     describe,
     differences,
+    epoch_end,
     hide_records,
+    leader_epoch,
     now,
     put_back,
     set_share_start,
@@ -91,32 +95,6 @@ def fetch_orders(cluster, version):
     with Connection(cluster.bootstrap) as connection:
         response = connection.call("Fetch", version, max_wait_ms=100, min_bytes=1, topics=topics)
     return response["responses"][0]["partitions"][0]
-
-
-def leader_epoch(cluster):
-    with Connection(cluster.bootstrap) as connection:
-        return describe(connection, "orders")["partitions"][0]["leader_epoch"]
-
-
-def ask_for_epoch_end(cluster, epoch):
-    topics = [{"topic": "orders", "partitions": [{"leader_epoch": epoch}]}]
-    with Connection(cluster.bootstrap) as connection:
-        response = connection.call("OffsetForLeaderEpoch", 4, replica_id=-1, topics=topics)
-    return response["topics"][0]["partitions"][0]
-
-
-def epoch_end(cluster, epoch):
-    """A consumer whose position has this leader epoch, and is above the result, goes back to the result."""
-    def try_to_ask():
-        response = ask_for_epoch_end(cluster, epoch)
-        return response["error_code"] == 0 and response
-    return wait_for("the end of the epoch", try_to_ask, 60)["end_offset"]
-
-
-def delete_orders(cluster):
-    cluster.moldau("topics", "delete", "orders")
-    wait_for("its last point",
-             lambda: not as_json(cluster, "backup", "status")["deleted_topics"][0]["awaits_point"], 60)
 
 
 def test_groups_read_their_other_topics_while_one_is_downloaded(tiered):
@@ -305,22 +283,6 @@ def test_a_restore_that_is_repeated_before_the_next_point_skips_no_restored_reco
     assert epoch_end(cluster, former_epoch) == 0
 
 
-def test_with_backups_off_the_clock_tells_restores_apart(tiered):
-    """Nothing records the epoch of the deleted topic, so no restore before it may have gone further ahead."""
-    cluster, earlier, later = with_bad_record(tiered)
-    cluster.moldau(*BACK, "--at", later)
-    produce(cluster, "orders", [b"new"])
-    wait_backed_up(cluster)
-    cluster.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=0")
-    time.sleep(4)       # each second adds an epoch, and an exchange adds up to three
-    cluster.moldau("topics", "restore", "orders", "--yes", "--keep-as", "kept-2", "--at", earlier)
-    former_epoch = leader_epoch(cluster)
-    time.sleep(4)
-    cluster.moldau("topics", "delete", "orders")
-    cluster.moldau("topics", "restore", "orders", "--at", later)
-    assert leader_epoch(cluster) > former_epoch and epoch_end(cluster, former_epoch) == 0
-
-
 @pytest.mark.parametrize("is_deleted", [False, True], ids=["taken back", "deleted"])
 def test_a_consumer_of_a_restored_topic_that_got_no_point_skips_no_record_of_the_one_before(tiered, is_deleted):
     cluster, earlier, later = with_bad_record(tiered)
@@ -331,7 +293,6 @@ def test_a_consumer_of_a_restored_topic_that_got_no_point_skips_no_record_of_the
     if is_deleted:
         delete_orders(cluster)
     cluster.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=0")
-    time.sleep(4)       # each second adds an epoch, and an exchange adds up to three
     options = [] if is_deleted else ["--yes", "--keep-as", "kept-2"]
     cluster.moldau("topics", "restore", "orders", *options, "--at", earlier)
     unknown_epoch = leader_epoch(cluster)

@@ -728,7 +728,7 @@ static void epoch_end(struct req *q, bool for_consumer, struct str topic,
 	}
 	a->leader_epoch = epoch != p->leader_epoch && end.epoch >= 0 ? p->leader_epoch : end.epoch;
 	a->end_offset = end.end_offset;
-	/* BACKUP-22: restored records have new epochs, so the consumer would go back to the first one of them. */
+	/* EPOCH-2: restored records have new epochs, so the consumer would go back to the first one of them. */
 	if (for_consumer && end.epoch >= 0)
 		a->end_offset = max(end.end_offset, image_restored_end(&place.topic, p->partition, p->leader_epoch));
 }

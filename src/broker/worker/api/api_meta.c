@@ -138,6 +138,7 @@ static bool fill_origin(struct req *q, const struct image_topic *t, topic_answer
 {
 	int32_t n = t->origin_ends.len / ORIGIN_END_BYTES;
 
+	a->is_created = t->origin.is_created != 0;
 	if (n == 0)
 		return true;
 	a->restored_ends = arena_array(&q->arena, (size_t)n, sizeof *a->restored_ends);

@@ -66,6 +66,37 @@ def topic_id(cluster, topic):
         return describe(connection, topic)["topic_id"]
 
 
+def leader_epochs(cluster, topic="orders"):
+    with Connection(cluster.bootstrap.split(",")[0]) as connection:
+        return [partition["leader_epoch"] for partition in describe(connection, topic)["partitions"]]
+
+
+def leader_epoch(cluster):
+    return leader_epochs(cluster)[0]
+
+
+def ask_for_epoch_end(cluster, epoch):
+    leader = cluster.leader("orders")
+    topics = [{"topic": "orders", "partitions": [{"leader_epoch": epoch}]}]
+    with Connection(f"{leader.host}:{leader.port}") as connection:
+        response = connection.call("OffsetForLeaderEpoch", 4, replica_id=-1, topics=topics)
+    return response["topics"][0]["partitions"][0]
+
+
+def epoch_end(cluster, epoch):
+    """A consumer whose position has this leader epoch, and is above the result, goes back to the result."""
+    def try_to_ask():
+        response = ask_for_epoch_end(cluster, epoch)
+        return response["error_code"] == 0 and response
+    return wait_for("the end of the epoch", try_to_ask, 60)["end_offset"]
+
+
+def delete_orders(cluster):
+    cluster.moldau("topics", "delete", "orders")
+    wait_for("its last point",
+             lambda: not as_json(cluster, "backup", "status")["deleted_topics"][0]["awaits_point"], 60)
+
+
 def with_bad_record(tiered, **options):
     """A cluster whose topic has GOOD at the first time that is returned, and ALL at the second."""
     cluster = tiered(**({"settings": FAST} | options))

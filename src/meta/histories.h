@@ -1,0 +1,58 @@
+/*
+ * histories.h - the leader epochs that each topic name has had (docs/internals/leader-epochs.md).
+ *
+ * Clients remember leader epochs by topic name, also when the name has passed to another topic. They ignore a leader
+ * whose epoch is lower than one that they have seen, and a consumer's epoch is the only evidence of which records it
+ * has read. So the cluster records the epochs of each topic that loses its name, and the next topic begins above them.
+ *
+ *   /config/topic-histories   [1, histories], oldest first; from feature level 10
+ *   history                   the members of struct topic_history, big-endian
+ */
+#ifndef META_HISTORIES_H
+#define META_HISTORIES_H
+
+#include "meta/state.h"
+
+#define HISTORIES_NODE "topic-histories"
+#define HISTORIES_MAX 4096
+#define HISTORIES_PER_NAME 4		/* so that one name cannot push all others out of the list */
+
+struct arena;
+struct control;
+
+/* The leader epochs that one topic has had under one name, since its creation or its last accepted loss. */
+struct topic_history {
+	uint32_t name_checksum;		/* two names with one checksum share their epochs, which does no harm */
+	struct uuid topic_id;
+	int32_t first_epoch, last_epoch;
+};
+
+/*
+ * Whether a restore point of this topic and leader epoch belongs to the history. There is no upper bound, because the
+ * backup may give the last point of a deleted topic a further epoch.
+ */
+static inline bool history_includes(const struct topic_history *history, const struct uuid *topic_id,
+				    int32_t leader_epoch)
+{
+	return uuid_eq(&history->topic_id, topic_id) && history->first_epoch <= leader_epoch;
+}
+
+/* For state.c. */
+int histories_apply(struct meta *m, const struct meta_change *c) MUST_CHECK;
+
+/* The history of an existing topic, up to now. */
+struct topic_history history_of_topic(const struct meta *m, const struct meta_topic *t, struct arena *arena);
+/* The highest leader epoch that the name is known to have had, also in an existing topic. -1: none is known. */
+int32_t histories_last_epoch(const struct meta *m, struct str name);
+/* Whether a topic is recorded as having lost this name. */
+bool histories_have_name(const struct meta *m, struct str name);
+/* The latest ended history of the name that includes such a restore point. NULL: none is recorded. */
+const struct topic_history *histories_find(const struct meta *m, struct str name, const struct uuid *topic_id,
+					   int32_t leader_epoch);
+/*
+ * Records that these topics lose their names in x's batch. Call it once for a batch at most. The batch must check the
+ * versions of the topics' partitions, or an election could add an epoch that is not recorded.
+ */
+void histories_end(struct control *x, const struct meta_topic *const *topics, uint32_t n);
+
+#endif
