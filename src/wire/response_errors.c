@@ -43,6 +43,17 @@ static void report_error(const struct walk *walk, const struct level *level, int
 	walk->on_error(walk->ctx, &error);
 }
 
+/*
+ * CreateTopics sets topic_config_error_code for a topic that it has created, if the client may not see the topic's
+ * settings. Reported as an error, that would tell an operator that the creation was refused.
+ */
+static bool reports_failure(const struct wire_field *field)
+{
+	if (strcmp(field->name, "topic_config_error_code") == 0)
+		return false;
+	return strstr(field->name, "error_code") != NULL;
+}
+
 /* Nearly all responses have no error, so a name is compared only for a number other than 0. */
 /* NOLINTNEXTLINE(misc-no-recursion): as deep as the schema */
 static void visit(const struct walk *walk, const struct level *level)
@@ -56,7 +67,7 @@ static void visit(const struct walk *walk, const struct level *level)
 		if (f->kind == WIRE_INT16 && !is_array) {
 			int16_t number = (int16_t)wire_number(f, object + f->at);
 
-			if (number != 0 && strstr(f->name, "error_code"))
+			if (number != 0 && reports_failure(f))
 				report_error(walk, level, number);
 		}
 		if (f->kind != WIRE_STRUCT || !is_array)

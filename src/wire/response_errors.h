@@ -10,7 +10,7 @@ struct response_error {			/* with what its entry, or one around it, names; null 
 	struct uuid topic_id;
 };
 
-/* Calls on_error for each code other than 0, in the order of the response. */
+/* Calls on_error for each code that says that something has failed, in the order of the response. */
 void response_errors_visit(struct reflect response, void (*on_error)(void *ctx, const struct response_error *error),
 			   void *ctx);
 

@@ -200,6 +200,18 @@ def test_the_errors_of_every_process_are_listed_but_not_those_of_a_healthy_clien
     assert [r["client_id"] for r in ask(cluster, "clients", "refusals", "--topic", "typo")["refusals"]] == ["app"]
 
 
+def test_a_created_topic_is_no_refusal_although_its_settings_are_hidden(replicated):
+    cluster = replicated(brokers=1)
+    add_user(cluster, "app", "--produce", "shop.*")
+    with log_in(cluster, "app", "connector") as connection:
+        created, refused = connection.call("CreateTopics", 5, timeout_ms=30000, topics=[
+            {"name": "shop.orders", "num_partitions": 1, "replication_factor": 1},
+            {"name": "shop.wide", "num_partitions": 1, "replication_factor": 3}])["topics"]
+    assert (created["error_code"], created["num_partitions"], refused["error_code"]) == (0, -1, 38)
+    (refusal,) = ask(cluster, "clients", "refusals")["refusals"]
+    assert "topic shop.wide got INVALID_REPLICATION_FACTOR" in refusal["summary"]
+
+
 def test_health_counts_only_the_topics_that_the_user_may_describe_and_says_so(replicated):
     cluster = replicated(brokers=2)
     for topic in ("public", "secret"):
