@@ -2,7 +2,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <time.h>
 
 #include "bench.h"
@@ -36,13 +35,6 @@ void hist_add(struct hist *h, uint64_t ns)
 	h->n++;
 }
 
-void hist_merge(struct hist *h, const struct hist *from)
-{
-	h->n += from->n;
-	for (size_t i = 0; i < HIST_N; i++)
-		h->at[i] += from->at[i];
-}
-
 double hist_us(const struct hist *h, double q)
 {
 	uint64_t want = (uint64_t)((double)h->n * q), seen = 0;
@@ -55,17 +47,4 @@ double hist_us(const struct hist *h, double q)
 		return (double)((i - e * HIST_SUB) << e) / 1e3;
 	}
 	return 0;
-}
-
-static int by_size(const void *a, const void *b)
-{
-	double x = *(const double *)a, y = *(const double *)b;
-
-	return (x > y) - (x < y);
-}
-
-double median(double *v, int n)
-{
-	qsort(v, (size_t)n, sizeof *v, by_size);
-	return n == 0 ? 0 : n % 2 ? v[n / 2] : (v[n / 2 - 1] + v[n / 2]) / 2;
 }
