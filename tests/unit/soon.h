@@ -9,8 +9,6 @@
 /* Ends the test with SIGXCPU after ten seconds of the processor. Not of the clock: a busy machine takes its time. */
 static inline void soon(void)
 {
-	if (getenv("MOLDAU_EMULATED"))	/* tests/arm64/run */
-		cr_skip_test("an emulator is too slow for this test");
 	setrlimit(RLIMIT_CPU, &(struct rlimit){ .rlim_cur = 10, .rlim_max = 11 });
 }
 

@@ -4,6 +4,7 @@ import fcntl
 import hashlib
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -143,6 +144,85 @@ def test_a_strict_nightly_run_is_strict_in_its_parts(tmp_path):
     (tmp_path / "tools/build/nightly.py").chmod(0o755)
     done = run("env", f"CHECK_DIR={tmp_path}/out", tmp_path / "check", "--strict", "--nightly", "0")
     assert "called with --strict --long lint\n" in done.stdout, done
+
+
+QUICK_PARTS = """
+attempt() { echo "$1" >>"$out/ran"; [ ! -f "$out/$1" ] || . "$out/$1"; }
+release_one() {	# two steps
+	run "build something" attempt build && run "first" attempt first
+	run "second" attempt second
+}
+release_two() {	# one step
+	run "third" attempt third
+}
+"""
+
+
+class Release:
+    """A checkout with the real ./check, in which the release checks are quick parts and there is nothing to compile."""
+
+    def __init__(self, path):
+        self.top, self.out = path / "checkout", path / "out"
+        shutil.copytree(TOOLS, self.top / "tools/build")
+        self.out.mkdir()
+        script = re.sub(r"(?ms)^release_\w+\(\) \{.*?^\}\n", "", (TOP / "check").read_text())
+        (self.top / "check").write_text(script.replace("# ---- main ----", QUICK_PARTS))
+        (self.top / "configure").write_text("#!/bin/sh\necho 'all check: ;' >Makefile\n")
+        (self.top / "tools/build/install-packages.sh").write_text("")
+        for name in "check", "configure":
+            (self.top / name).chmod(0o755)
+        self.git("init", "-q")
+        self.commit()
+
+    def git(self, *arguments):
+        done = run("git", "-c", "user.name=test", "-c", "user.email=test@example.org", *arguments, cwd=self.top)
+        assert done.returncode == 0, done
+        return done.stdout.strip()
+
+    def commit(self):
+        self.git("add", "-A")
+        self.git("commit", "-q", "--allow-empty", "-m", "a change")
+
+    def check(self, *parts, seed=1, **scripts):
+        """(exit status, the steps that ran). scripts: what a step does instead of passing."""
+        (self.out / "ran").write_text("")
+        for step in "first", "second", "third":
+            (self.out / step).write_text(scripts.get(step, ""))
+        done = run("env", f"CHECK_DIR={self.out}", f"CHECK_SEED={seed}", self.top / "check", "--release", *parts)
+        self.output = done.stdout + done.stderr
+        return done.returncode, (self.out / "ran").read_text().split()
+
+    def has_passed(self):
+        return f"Commit {self.git('rev-parse', 'HEAD')} has passed all release checks." in self.output
+
+
+def test_a_release_check_continues_after_an_interruption_or_a_failure(tmp_path):
+    release = Release(tmp_path)
+    assert release.check(first="echo 7 passed", second="kill -TERM $$") == (130, ["build", "first", "second"])
+    assert release.check(second="false") == (1, ["build", "second", "third"])
+    assert "has not passed these parts yet: one\n" in release.output and not release.has_passed()
+    assert release.check(second="echo user namespaces are not available; exit 77") == (1, ["build", "second"])
+    assert "may not skip a whole step" in release.output
+    assert release.check(second="echo 1 passed, 1 skipped") == (1, ["build", "second"])
+    assert release.check() == (0, ["build", "second"]) and release.has_passed()
+    total = release.output.splitlines()[-1]
+    assert release.check() == (0, ["build"]) and release.has_passed()
+    assert "in an earlier run, 7 passed" in release.output and release.output.splitlines()[-1] == total
+
+
+def test_the_results_of_a_release_check_belong_to_one_commit(tmp_path):
+    release = Release(tmp_path)
+    assert release.check("two") == (0, ["third"]) and not release.has_passed()
+    assert release.check("one") == (0, ["build", "first", "second"]) and release.has_passed()
+    assert release.check("two", seed=2) == (0, ["third"]) and not release.has_passed()
+    assert release.check("three") == (2, [])
+
+    (release.top / "forgotten.c").touch()
+    assert release.check() == (2, [])
+    release.commit()
+    assert release.check(first=f"echo edit >{release.top}/forgotten.c") == (1, ["build", "first"])
+    release.git("checkout", "forgotten.c")
+    assert release.check() == (0, ["build", "first", "second", "third"]) and release.has_passed()
 
 
 @pytest.fixture
