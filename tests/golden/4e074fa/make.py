@@ -1,10 +1,13 @@
 #!/usr/bin/python3
 """Writes stopped.tar.xz and killed.tar.xz: data directories of release 4e074fa after a clean stop and after kill -9.
 
-    MOLDAU_BUILD=<a build of 4e074fa> tests/golden/4e074fa/make.py
+    MOLDAU_BUILD=<a build of 4e074fa> tests/golden/4e074fa/make.py [DIRECTORY]
+
+With a later release's build, DIRECTORY is that release's directory in tests/golden.
 
 Each archive holds data/ and expected.json, which is what that release showed its clients.
 tests/system/storage/test_upgrade.py opens them. Nothing in them expires."""
+import contextlib
 import json
 import os
 import re
@@ -15,6 +18,7 @@ import subprocess
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
+TARGET = sys.argv[1] if len(sys.argv) > 1 else HERE
 sys.path.insert(0, os.path.join(HERE, "../../system"))
 import confluent_kafka as ck
 from kafka import KafkaConsumer, OffsetAndMetadata, TopicPartition
@@ -72,7 +76,8 @@ def kill_everything(cluster):
     processes = children(cluster.proc.pid)
     for signo in signal.SIGSTOP, signal.SIGKILL:
         for pid in cluster.proc.pid, *processes:
-            os.kill(pid, signo)
+            with contextlib.suppress(ProcessLookupError):       # it has died with its parent
+                os.kill(pid, signo)
     cluster.proc.wait()
     shutil.rmtree(re.search(r"run\.dir=(\S+)", " ".join(processes.values()))[1])
 
@@ -96,8 +101,8 @@ def make(ending):
         cluster.stop()
     else:
         kill_everything(cluster)
-    subprocess.run(["tar", "--sparse", "--owner=0", "--group=0", "-cJf", f"{HERE}/{ending}.tar.xz", "-C", cluster.dir,
-                    "data", "expected.json"], check=True)
+    subprocess.run(["tar", "--sparse", "--owner=0", "--group=0", "-cJf", f"{TARGET}/{ending}.tar.xz", "-C",
+                    cluster.dir, "data", "expected.json"], check=True)
     shutil.rmtree(cluster.dir)
 
 

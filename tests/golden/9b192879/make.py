@@ -1,7 +1,9 @@
 #!/usr/bin/python3
 """Makes backup.tar.xz, a store with restore points, which tests/system/tiered/test_restore_points.py restores.
 
-    MOLDAU_BUILD=<a build of 9b192879> tests/golden/9b192879/make.py
+    MOLDAU_BUILD=<a build of 9b192879> tests/golden/9b192879/make.py [DIRECTORY]
+
+With a later release's build, DIRECTORY is that release's directory in tests/golden.
 """
 
 import os
@@ -9,6 +11,7 @@ import sys
 import tarfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
+TARGET = sys.argv[1] if len(sys.argv) > 1 else HERE
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(HERE, "../../system"))
 from confluent_kafka import Producer
@@ -64,7 +67,7 @@ def main() -> None:
     try:
         fill(cluster)
         destroy(cluster)
-        with tarfile.open(f"{HERE}/backup.tar.xz", "w:xz") as archive:
+        with tarfile.open(f"{TARGET}/backup.tar.xz", "w:xz") as archive:
             archive.add(cluster.store, "store", filter=without_owner)
     finally:
         cluster.finish()

@@ -1,8 +1,9 @@
 #!/usr/bin/python3
 """Writes killed.tar.xz: the directory of release bbd1bcb's control plane, with a secured cluster, after kill -9.
 
-    MOLDAU_BUILD=<a build of bbd1bcb> tests/kubernetes/isolate tests/golden/bbd1bcb/make.py
+    MOLDAU_BUILD=<a build of bbd1bcb> tests/kubernetes/isolate tests/golden/bbd1bcb/make.py [ARCHIVE]
 
+With a later release's build, ARCHIVE is managed.tar.xz in that release's directory in tests/golden.
 The archive holds data/ and expected.json, which is what that release showed its clients.
 tests/system/control/test_upgrade_managed.py opens it."""
 import json
@@ -14,6 +15,7 @@ import time
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
+ARCHIVE = Path(sys.argv[1]).resolve() if len(sys.argv) > 1 else HERE / "killed.tar.xz"
 sys.path.insert(0, str(HERE / "../../system"))
 import confluent_kafka as ck
 
@@ -65,7 +67,7 @@ def make():
     cluster.kill_all()
     del still_open
     subprocess.run(["tar", "--sparse", "--owner=0", "--group=0", "--exclude=*/logs/*", "--exclude=socket", "-cJf",
-                    HERE / "killed.tar.xz", "data", "expected.json"], check=True)
+                    ARCHIVE, "data", "expected.json"], check=True)
 
 
 with tempfile.TemporaryDirectory() as directory:

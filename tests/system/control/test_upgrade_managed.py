@@ -1,22 +1,24 @@
-"""A secured managed cluster that release bbd1bcb left after kill -9 (tests/golden/bbd1bcb) opens whole.
+"""A secured managed cluster that an earlier release left after kill -9 (tests/golden) opens intact.
 
 Moldau's programs run with their clock at the day after: the nodes' certificates have expired, and the CAs have not.
 """
 
 import json
+import os
 import tarfile
 import time
 from pathlib import Path
 
 import confluent_kafka as ck
+import pytest
 from confluent_kafka.admin import AdminClient, ConfigResource
 
 from harness.cluster import BUILD, wait_for
 from harness.control.released import PASSWORD, describe, read_committed, write_client_properties
 from harness.control_plane import ControlPlane, with_clock_ahead
+from harness.golden import GOLDEN, RELEASES
 from harness.isolated import isolated
 
-ARCHIVE = Path(__file__).resolve().parents[2] / "golden/bbd1bcb/killed.tar.xz"
 KEPT_MEMBERS = ("clusterArn", "creationTime", "currentVersion", "tags", "clientAuthentication", "encryptionInfo",
                 "bootstrapBrokerStringSaslScram", "bootstrapBrokerStringSaslIam")
 
@@ -36,8 +38,9 @@ def assert_transactions_continue(settings, expected):
 
 
 @isolated
-def test_everything_is_there():
-    with tarfile.open(ARCHIVE) as archive:
+def check_archive():
+    """An isolated function takes no arguments."""
+    with tarfile.open(os.environ["GOLDEN_ARCHIVE"]) as archive:
         archive.extractall()
     expected = json.loads(Path("expected.json").read_text())
     next_day = with_clock_ahead(expected["time"] + 86400 - int(time.time()))
@@ -72,3 +75,14 @@ def test_everything_is_there():
         [configs] = admin.describe_configs([ConfigResource("topic", "orders")]).values()
         assert configs.result(60)["retention.ms"].value == "-1"
         assert_transactions_continue(settings, expected)
+
+
+def test_everything_is_there(monkeypatch):
+    monkeypatch.setenv("GOLDEN_ARCHIVE", f"{GOLDEN}/bbd1bcb/killed.tar.xz")
+    check_archive()
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_each_later_release_opens(monkeypatch, release):
+    monkeypatch.setenv("GOLDEN_ARCHIVE", f"{GOLDEN}/{release}/managed.tar.xz")
+    check_archive()

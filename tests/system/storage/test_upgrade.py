@@ -1,6 +1,5 @@
-"""Data directories that release 4e074fa wrote (tests/golden/4e074fa) open whole."""
+"""Data directories that earlier releases wrote (tests/golden) open intact."""
 import json
-import os
 import shutil
 import tarfile
 
@@ -10,15 +9,15 @@ from kafka.errors import KafkaError
 
 from harness.cluster import Cluster, wait_for
 from harness.contents import committed_offsets, init_producer_id, produce_sequence, topic_contents
+from harness.golden import GOLDEN, RELEASES
 from harness.timing import scaled
 
-GOLDEN = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "golden", "4e074fa")
 # The archives grow older, and their offsets and compacted log must stay as they are.
 SETTINGS = ["--set", f"offsets.retention.minutes={2**31 - 1}", "--set", f"log.cleaner.backoff.ms={2**31}"]
 OUT_OF_ORDER_SEQUENCE_NUMBER = 45
 
 
-@pytest.fixture(params=["stopped", "killed"])
+@pytest.fixture(params=[f"{release}/{end}" for release in ["4e074fa", *RELEASES] for end in ("stopped", "killed")])
 def old(request):
     """A cluster on the old directory, not yet started, and what the old release showed its clients."""
     cluster = Cluster(*SETTINGS, workers=1)
@@ -65,6 +64,7 @@ def test_an_idempotent_producer_continues(old):
     assert wait_for("a producer id", lambda: init_producer_id(cluster.port)) > producer_id
 
 
+@pytest.mark.parametrize("old", ["4e074fa/stopped", "4e074fa/killed"], indirect=True)
 def test_the_offsets_topic_grows_to_three_replicas_when_brokers_join(old):
     cluster, expected = old
     cluster.args += ["--brokers", "3"]

@@ -14,6 +14,7 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from harness.cluster import wait_for
+from harness.golden import RELEASES
 from harness.health import codes, wait_for_problem, wait_until_gone
 from harness.kafka_schema import Connection
 from harness.logins import librdkafka
@@ -492,7 +493,15 @@ def test_a_backup_of_6b50d36f_is_restored_whole(tiered, tmp_path):
 
 
 def test_a_backup_of_9b192879_is_restored_whole(tiered, tmp_path):
-    cluster = start_on_golden_backup(tiered, tmp_path, "9b192879")
+    check_golden_points(start_on_golden_backup(tiered, tmp_path, "9b192879"))
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_a_backup_of_each_later_release_is_restored(tiered, tmp_path, release):
+    check_golden_points(start_on_golden_backup(tiered, tmp_path, release))
+
+
+def check_golden_points(cluster):
     times, ends = [str(point["time_ms"]) for point in points(cluster)], {}
     for at in times:
         assert as_json(cluster, "backup", "verify", *store_of(cluster), "--at", at)["ok"]
