@@ -8,6 +8,7 @@ With a later release's build, DIRECTORY is that release's directory in tests/gol
 Each archive holds data/ and expected.json, which is what that release showed its clients.
 tests/system/storage/test_upgrade.py opens them. Nothing in them expires."""
 import contextlib
+import glob
 import json
 import os
 import re
@@ -16,6 +17,7 @@ import signal
 import struct
 import subprocess
 import sys
+import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 TARGET = sys.argv[1] if len(sys.argv) > 1 else HERE
@@ -49,6 +51,10 @@ def write_records(cluster):
         assert producer.flush(60) == 0
     delete_records = struct.pack(">ih6siiqi", 1, 6, b"orders", 1, 2, 120, 30000)    # orders-2 before offset 120
     assert call(cluster.port, 21, 0, delete_records)[-2:] == b"\0\0"
+    # A new log start is durable only with the next checkpoint. An earlier kill would undo the deletion.
+    deleted = time.time()
+    wait_for("a checkpoint", lambda: any(os.path.getmtime(path) > deleted
+                                         for path in glob.glob(f"{cluster.data}/broker/moldau-checkpoint*")))
 
 
 def write_compacted(cluster):
