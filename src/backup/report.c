@@ -37,7 +37,7 @@ static int32_t find_lowest_epoch(const struct source_topic *t)
 	for (int32_t p = 0; p < t->stored.partitions; p++)
 		if (t->partitions[p].end > t->partitions[p].start)
 			lowest = min(lowest, t->partitions[p].leader_epoch);
-	return lowest;
+	return lowest < INT32_MAX ? lowest : -1;
 }
 
 static struct restore_report_topic describe_topic(const struct source_topic *t, bool has_partitions,

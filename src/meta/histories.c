@@ -107,12 +107,12 @@ static int32_t find_highest_epoch(const struct meta_topic *t)
 	return highest;
 }
 
-struct topic_history history_of_topic(const struct meta *m, const struct meta_topic *t, struct arena *arena)
+struct topic_history history_of_topic(const struct meta_topic *t)
 {
 	return (struct topic_history){
 		.name_checksum = checksum_of(str_of(t->name)),
 		.topic_id = t->id,
-		.first_epoch = meta_find_origin(m, t, arena).facts.first_epoch,
+		.first_epoch = meta_origin_is_recorded(&t->origin) ? t->origin.facts.first_epoch : -1,
 		.last_epoch = min(find_highest_epoch(t), INT32_MAX - 1),
 	};
 }
@@ -185,7 +185,7 @@ void histories_end(struct control *x, const struct meta_topic *const *topics, ui
 	for (; length < recorded->n; length++)
 		histories[length] = recorded->v[length];
 	for (uint32_t i = first_kept; i < n; i++) {
-		const struct topic_history ended = history_of_topic(x->m, topics[i], x->arena);
+		const struct topic_history ended = history_of_topic(topics[i]);
 
 		length = make_room_for_name(histories, length, ended.name_checksum);
 		histories[length++] = ended;

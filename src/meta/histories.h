@@ -17,14 +17,14 @@
 #define HISTORIES_MAX 4096
 #define HISTORIES_PER_NAME 4		/* so that one name cannot push all others out of the list */
 
-struct arena;
 struct control;
 
 /* The leader epochs that one topic has had under one name, since its creation or its last accepted loss. */
 struct topic_history {
 	uint32_t name_checksum;		/* two names with one checksum share their epochs, which does no harm */
 	struct uuid topic_id;
-	int32_t first_epoch, last_epoch;
+	int32_t first_epoch;		/* -1: the topic has not recorded it */
+	int32_t last_epoch;
 };
 
 /*
@@ -41,7 +41,7 @@ static inline bool history_includes(const struct topic_history *history, const s
 int histories_apply(struct meta *m, const struct meta_change *c) MUST_CHECK;
 
 /* The history of an existing topic, up to now. */
-struct topic_history history_of_topic(const struct meta *m, const struct meta_topic *t, struct arena *arena);
+struct topic_history history_of_topic(const struct meta_topic *t);
 /* The highest leader epoch that the name is known to have had, also in an existing topic. -1: none is known. */
 int32_t histories_last_epoch(const struct meta *m, struct str name);
 /* Whether a topic is recorded as having lost this name. */

@@ -125,18 +125,22 @@ static void find_shared_epochs(struct topic_origin *facts, const struct meta *m,
 		estimate_shared_epochs(facts, op, point->leader_epoch);
 		return;
 	}
-	const struct topic_history *history = histories_find(m, op->name, &op->source_topic_id, point->lowest_epoch);
+	int32_t epoch = point->lowest_epoch >= 0 ? point->lowest_epoch : point->leader_epoch;
+	const struct topic_history *history = histories_find(m, op->name, &op->source_topic_id, epoch);
 	struct topic_history present;
 
 	if (kept) {
-		present = history_of_topic(m, kept, arena);
-		if (history_includes(&present, &op->source_topic_id, point->lowest_epoch) || mutant(SHARES_ANY_HISTORY))
+		present = history_of_topic(kept);
+		if (history_includes(&present, &op->source_topic_id, epoch) || mutant(SHARES_ANY_HISTORY))
 			history = &present;
 	}
 	if (!history)
 		return;
 	facts->shared_from = history->first_epoch;
 	facts->shared_below = history->last_epoch + 1;
+	/* Release 0.8.0 may have restored such a topic. Far lower epochs would then be those of its source. */
+	if (history->first_epoch < 0)
+		facts->shared_from = max(epoch, 0) - RESTORE_EPOCH_GAP + 1;
 }
 
 /* The partitions that the topic has, or that a restore has removed from it. */

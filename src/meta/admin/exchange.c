@@ -69,7 +69,7 @@ bool control_has_overtaken(struct control *x, const struct meta_topic *present, 
 	if (meta_level(x->m) < META_LEVEL_HISTORIES || !meta_origin_is_recorded(&restored->origin))
 		return false;
 	/* The exchange itself takes one more epoch. */
-	return history_of_topic(x->m, present, x->arena).last_epoch + 1 >= restored->origin.facts.first_epoch;
+	return history_of_topic(present).last_epoch + 1 >= restored->origin.facts.first_epoch;
 }
 
 /* A new leader epoch makes clients ask for the metadata again. Without a leader, the election will bring one. */
@@ -170,7 +170,7 @@ void control_exchange_topics(struct control *x, const struct restore_operation *
 {
 	const struct meta_origin origin = meta_complete_origin(x->m, restored, present, op, x->now_ms, x->arena);
 	struct meta_origin kept = { .ends = { NULL, 0 } };
-	int32_t kept_epoch = history_of_topic(x->m, present, x->arena).last_epoch + 1;
+	int32_t kept_epoch = history_of_topic(present).last_epoch + 1;
 	uint32_t pairs;
 
 	/* Below feature level 9, earlier releases have to read both nodes. */

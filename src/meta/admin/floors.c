@@ -74,7 +74,7 @@ static int32_t begin_history(struct control *x, const struct meta_topic *t)
 	struct meta_origin origin = meta_find_origin(x->m, t, x->arena);
 	struct buf value;
 
-	origin.facts.first_epoch = history_of_topic(x->m, t, x->arena).last_epoch + 1;
+	origin.facts.first_epoch = history_of_topic(t).last_epoch + 1;
 	control_touch_topics(x);
 	meta_put_mirror_topic(&value, &t->id, t->parts_n, t->directory, &origin, t->mirror);
 	control_op(x, META_SET, control_path(x, "/topics", str_of(t->name), -1), &value, t->version);
