@@ -12,6 +12,11 @@ moldau_SOURCES += %D%/admin/record_settings.c %D%/admin/record_settings.h
 moldau_SOURCES += %D%/admin/read_back.c %D%/admin/read_back.h %D%/control/clusters_configure.c \
 	%D%/control/clusters_safeguards.c
 moldau_SOURCES += %D%/debug/bundle.c
+KAFKA_VARIABLES = %D%/dev/variables/jaas_file.c %D%/dev/variables/jaas_file.h %D%/dev/variables/listeners.c \
+	%D%/dev/variables/sasl.c %D%/dev/variables/tls.c %D%/dev/variables/topics.c %D%/dev/variables/translation.c \
+	%D%/dev/variables/translation.h %D%/dev/variables/variables.c %D%/dev/variables/variables.h
+moldau_SOURCES += $(KAFKA_VARIABLES) %D%/dev/dev_startup.c %D%/dev/dev_startup.h %D%/dev/dev_variables.c \
+	%D%/dev/dev_variables.h
 moldau_SOURCES += %D%/hosts/administrator.c %D%/hosts/administrator.h %D%/hosts/bucket.c %D%/hosts/bucket.h \
 	%D%/hosts/signer.c %D%/hosts/signer.h %D%/hosts/changes.c %D%/hosts/common.c \
 	%D%/hosts/common.h %D%/hosts/directory.c %D%/hosts/directory.h %D%/hosts/host_probe.c \

@@ -4,15 +4,18 @@
  * This file is the command: options, the data directory, ports and the daemons' command lines. dev_launcher.c runs
  * the daemons. Broker i listens on 127.0.0.i. The command prints "ready" once each broker's Metadata response lists
  * all brokers (without brokers: once the quorum has a leader). It keeps no data of its own but DIR/quorum.port, the
- * quorum's ports; a file in the first broker's run directory tells its /metrics how often quorum nodes were restarted.
+ * quorum's ports, and the marker of dev_variables.c; a file in the first broker's run directory tells its /metrics how
+ * often quorum nodes were restarted.
  */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "auth/settings.h"
@@ -21,6 +24,8 @@
 #include "dev_control.h"
 #include "dev_launcher.h"
 #include "dev_probe.h"
+#include "dev_startup.h"
+#include "dev_variables.h"
 #include "os/cpu_os.h"
 #include "os/net/listen_os.h"
 #include "os/shm_os.h"
@@ -47,6 +52,10 @@ struct dev {
 	struct dev_control control;
 	int ports[2 * QUORUM_MAX];	/* of the quorum: for clients, then for its nodes among each other */
 	unsigned quorum_restarts;
+	struct dev_variables variables;
+	char variables_path[TEXT_MAX + 32];		/* the settings from Kafka's variables, for the broker */
+	struct dev_startup_options startup_options;	/* broker_port 0: the probe on --port is enough */
+	struct dev_startup *startup;
 };
 
 /* ---- folders, ports, command lines ---------------------------------------------------------- */
@@ -68,6 +77,8 @@ static bool named(const struct dev *d, const struct cli *c, int port)
 	snprintf(text, sizeof text, ":%d", port);
 	for (int i = 0; (set = cli_values(c, "set", i)) != NULL; i++)
 		found |= strstr(set, text) != NULL;
+	for (uint32_t i = 0; i < d->variables.kafka.settings.n; i++)
+		found |= strstr(d->variables.kafka.settings.v[i].value, text) != NULL;
 	return found;
 }
 
@@ -111,9 +122,9 @@ static bool choose_quorum_ports(struct dev *d, const struct cli *c)
 		bool taken;
 
 		do {
-			taken = false;
 			if (!dev_probe_port_free(1, 0, &d->ports[i]))
 				return die("no port for the quorum", strerror(errno), NULL);
+			taken = named(d, c, d->ports[i]);
 			for (int k = 0; k < i; k++)
 				taken |= d->ports[k] == d->ports[i];
 		} while (taken);
@@ -174,6 +185,7 @@ static void remove_run_dirs(const struct dev *d)
 
 	snprintf(storage, sizeof storage, "%s/quorum.restarts", d->run_dir);
 	unlink(storage);
+	unlink(d->variables_path);
 	for (int id = 1; id == 1 || id <= d->brokers; id++) {
 		const char *path = broker_run_dir(d, id, storage, sizeof storage);
 
@@ -220,7 +232,9 @@ static bool prepare_dir(struct dev *d, const char *dir)
 		return die("the folder is in use by another moldau dev", d->dir,
 			   "choose another --dir");
 	choose_run_dir(d);
-	return check_no_broker_left_out(d) && make_run_dirs(d);
+	snprintf(d->variables_path, sizeof d->variables_path, "%s/variables.properties", d->run_dir);
+	return check_no_broker_left_out(d) && make_run_dirs(d) &&
+	       dev_variables_save(&d->variables, d->dir, d->variables_path);
 }
 
 static bool quorum_lines(struct dev *d)
@@ -244,6 +258,10 @@ static bool quorum_lines(struct dev *d)
 			dev_process_arg(q, "%s/quorum-%d", d->dir, i + 1);
 		dev_process_arg(q, "--listen");
 		dev_process_arg(q, "127.0.0.1:%d", d->ports[i]);
+		if (d->variables.kafka.cluster_id[0]) {
+			dev_process_arg(q, "--cluster-id");
+			dev_process_arg(q, "%s", d->variables.kafka.cluster_id);
+		}
 		if (d->nodes > 1) {
 			dev_process_arg(q, "--voters");
 			dev_process_arg(q, "%s", voters);
@@ -297,6 +315,44 @@ static bool check_listeners(const struct conf *conf, int port)
 	return die("the listeners do not fit to --port", why, "give the port of listeners as --port");
 }
 
+/* The listeners of Kafka's variables replace --port. The last one, which is ours, always serves 127.0.0.1. */
+static int choose_port(const struct conf *conf)
+{
+	struct conf_listener v[CONF_LISTENERS_MAX];
+	char why[CONF_ERR_BYTES];
+	int n = conf_listeners(conf, v, why), port = 0;
+
+	for (int i = 0; i < n; i++)
+		if ((port == 0 || v[i].port == KAFKA_PORT) && covers_loopback(v[i].host))
+			port = v[i].port;
+	return port;
+}
+
+/* Where Kafka's variables have topics or listeners, dev_startup.c takes the place of the probe. */
+static bool plan_startup(struct dev *d, const struct conf *conf, const struct security_settings *security)
+{
+	const struct kafka_variables *kafka = &d->variables.kafka;
+	struct conf_listener v[CONF_LISTENERS_MAX];
+	char why[CONF_ERR_BYTES];
+
+	if (!kafka->has_listeners && kafka->topics_n == 0)
+		return true;
+	conf_listeners(conf, v, why);
+	const struct conf_listener *listener = &v[security->inter_broker];
+
+	if (security->listeners[security->inter_broker].tls || listener->port == 0 || !covers_loopback(listener->host))
+		return die("the topics of KAFKA_CREATE_TOPICS cannot be created",
+			   "that needs an inter-broker listener without TLS on 127.0.0.1",
+			   "Change inter.broker.listener.name, or create the topics with moldau topics create.");
+	d->startup_options = (struct dev_startup_options){
+		.broker_port = listener->port, .is_secured = security->secured, .topics = kafka->topics,
+		.topics_n = kafka->topics_n,
+	};
+	if (kafka->has_listeners)
+		d->port = choose_port(conf);
+	return true;
+}
+
 /* Whether NAME=VALUE sets this name. */
 static bool sets(const char *setting, const char *name)
 {
@@ -331,7 +387,7 @@ static bool check_shared_setting(const char *setting)
 }
 
 /* Before anything is made: names and values of --set, as the broker would judge them. */
-static bool check_settings(const struct cli *c, const struct dev *d)
+static bool check_settings(const struct cli *c, struct dev *d)
 {
 	struct conf *conf = conf_open();
 	const char *set;
@@ -341,7 +397,9 @@ static bool check_settings(const struct cli *c, const struct dev *d)
 	snprintf(listeners, sizeof listeners, LISTENERS, 1, d->port);
 	ok = ok && conf_set(conf, STR("listeners"), str_of(listeners), why) == OK;
 
-	for (int i = 0; ok && (set = cli_values(c, "set", i)) != NULL; i++) {
+	if (ok && conf_apply(conf, &d->variables.kafka.settings, why, NULL, NULL) != OK)
+		ok = die("a setting of the broker is wrong", why, NULL);
+	for (int i = 0; ok && (set = dev_variables_option(&d->variables, c, i)) != NULL; i++) {
 		const char *eq = strchr(set, '=');
 
 		if (!eq)
@@ -355,6 +413,7 @@ static bool check_settings(const struct cli *c, const struct dev *d)
 
 	if (ok && (conf_check(conf, why) != OK || security_settings_read(conf, &security, why) != OK))
 		ok = die("the settings of the broker do not fit", why, NULL);
+	ok = ok && plan_startup(d, conf, &security);
 	security_settings_release(&security);
 	ok = ok && (d->brokers == 0 || check_listeners(conf, d->port));
 	conf_free(conf);
@@ -391,23 +450,37 @@ static int choose_metrics_port(const struct cli *c)
 	return strrchr(listeners, ':') ? (int)strtol(strrchr(listeners, ':') + 1, NULL, 10) : 0;
 }
 
-#define BROKER_SET(broker, ...) (dev_process_arg(broker, "--set"), dev_process_arg(broker, __VA_ARGS__))
+/* A --set would override the file with the settings of Kafka's variables, so a default that they replace is left out. */
+__attribute__((format(printf, 3, 4)))
+static void add_default(const struct dev *d, struct dev_process *broker, const char *format, ...)
+{
+	char setting[2 * TEXT_MAX];
+	va_list args;
+
+	va_start(args, format);
+	vsnprintf(setting, sizeof setting, format, args);
+	va_end(args);
+	if (dev_variables_override(&d->variables, setting))
+		return;
+	dev_process_arg(broker, "--set");
+	dev_process_arg(broker, "%s", setting);
+}
 
 /* The store of tiered storage is DIR/tier, unless the user names one. */
 static void add_store(const struct dev *d, const struct cli *c, struct dev_process *broker)
 {
 	char root[TEXT_MAX];
 	const char *set;
-	bool named = false;
+	bool named = dev_variables_override(&d->variables, "rsm.config.storage.s3.bucket.name=");
 
 	for (int i = 0; (set = cli_values(c, "set", i)) != NULL; i++)
 		named |= sets(set, "rsm.config.storage.root") || sets(set, "rsm.config.storage.s3.bucket.name");
-	BROKER_SET(broker, "remote.log.storage.system.enable=true");
+	add_default(d, broker, "remote.log.storage.system.enable=true");
 	if (named)
 		return;
 	snprintf(root, sizeof root, "%s/tier", d->dir);
 	(void)shm_mkdir(root);		/* the tier process reports it if it is missing */
-	BROKER_SET(broker, "rsm.config.storage.root=%s", root);
+	add_default(d, broker, "rsm.config.storage.root=%s", root);
 }
 
 static bool add_broker(struct dev *d, const struct cli *c, int id)
@@ -418,23 +491,27 @@ static bool add_broker(struct dev *d, const struct cli *c, int id)
 
 	if (!broker)
 		return false;
-	BROKER_SET(broker, "node.id=%d", id);
-	BROKER_SET(broker, "group.initial.rebalance.delay.ms=0");	/* as in Kafka's own quickstart */
-	BROKER_SET(broker, "clock.step.wait.ms=0");	/* it is stopped for hours, and expires data as Kafka does */
-	BROKER_SET(broker, "listeners=" LISTENERS, id, d->port);
-	BROKER_SET(broker, "log.dirs=%s", broker_log_dir(d, id, text, sizeof text));
-	BROKER_SET(broker, "run.dir=%s", broker_run_dir(d, id, text, sizeof text));
-	BROKER_SET(broker, "quorum.bootstrap=%s", addresses(d->ports, 0, d->nodes, text, sizeof text));
+	add_default(d, broker, "node.id=%d", id);
+	add_default(d, broker, "group.initial.rebalance.delay.ms=0");	/* as in Kafka's own quickstart */
+	add_default(d, broker, "clock.step.wait.ms=0");	/* it is stopped for hours, and expires data as Kafka does */
+	add_default(d, broker, "listeners=" LISTENERS, id, d->port);
+	add_default(d, broker, "log.dirs=%s", broker_log_dir(d, id, text, sizeof text));
+	add_default(d, broker, "run.dir=%s", broker_run_dir(d, id, text, sizeof text));
+	add_default(d, broker, "quorum.bootstrap=%s", addresses(d->ports, 0, d->nodes, text, sizeof text));
 	if (d->workers)
-		BROKER_SET(broker, "workers=%d", d->workers);
+		add_default(d, broker, "workers=%d", d->workers);
 	if (d->brokers_given)
-		BROKER_SET(broker, "broker.rack=zone-%d", id % ZONES);
+		add_default(d, broker, "broker.rack=zone-%d", id % ZONES);
 	if (d->brokers > 1)
-		BROKER_SET(broker, "default.replication.factor=%d", d->brokers < ZONES ? d->brokers : ZONES);
+		add_default(d, broker, "default.replication.factor=%d", d->brokers < ZONES ? d->brokers : ZONES);
 	if (d->metrics_port)
-		BROKER_SET(broker, "metrics.listeners=127.0.0.%d:%d", id, d->metrics_port);
+		add_default(d, broker, "metrics.listeners=127.0.0.%d:%d", id, d->metrics_port);
 	add_store(d, c, broker);
-	for (int i = 0; (set = cli_values(c, "set", i)) != NULL; i++)
+	if (d->variables.kafka.settings.n > 0) {
+		dev_process_arg(broker, "-c");
+		dev_process_arg(broker, "%s", d->variables_path);
+	}
+	for (int i = 0; (set = dev_variables_option(&d->variables, c, i)) != NULL; i++)
 		add_user_setting(broker, id, set);
 	return true;
 }
@@ -494,7 +571,9 @@ static bool is_ready(void *user)
 	for (int i = 0; d->brokers == 0 && i < d->nodes; i++)
 		if (!dev_probe_quorum_has_leader(d->ports[i]))
 			return false;
-	for (int id = 1; id <= d->brokers; id++)
+	if (d->startup && !dev_startup_poll(d->startup))
+		return false;
+	for (int id = 1; !d->startup && id <= d->brokers; id++)
 		if (dev_probe_broker_count(id, d->port) < d->brokers)
 			return false;
 	return d->control.port == 0 || dev_control_is_ready(&d->control);
@@ -519,6 +598,8 @@ static void say_ready(void *user)
 	const struct dev *d = user;
 	char text[QUORUM_MAX * 24];
 
+	/* The image's health check looks for this descriptor. Unlike a file, it cannot be left from an earlier start. */
+	(void)memfd_create("moldau-ready", MFD_CLOEXEC);
 	if (d->brokers > 0)
 		say_first_steps(d);
 	if (d->control.port)
@@ -569,6 +650,7 @@ static const struct cli_option options[] = {
 	{ "brokers", true, "N", "brokers, 1 (default) to 16; broker i listens on 127.0.0.i" },
 	{ "workers", true, "N", "worker processes of each broker (default: cores / brokers)" },
 	{ "set", true, "NAME=VALUE", "a setting of all brokers; may be given several times" },
+	{ "kafka-variables", false, NULL, "read the KAFKA_* variables of Kafka's images; a later --set overrides them" },
 	{ "quorum", true, "N", "nodes of the quorum: 1 (default), 3 or 5" },
 	{ "no-broker", false, NULL, "the quorum only" },
 	{ "zookeeper-port", true, "PORT", "for ZooKeeper clients; the second node's is one higher, ..." },
@@ -633,7 +715,7 @@ int cmd_dev(int argc, char **argv)
 		return CLI_USAGE;
 	}
 	d.workers = (int)cli_number(&c, "workers", default_workers(d.brokers), 1, WORKERS_MAX);
-	if (!check_settings(&c, &d))
+	if (!dev_variables_load(&d.variables, &c, dir, d.brokers) || !check_settings(&c, &d))
 		return CLI_USAGE;
 	d.metrics_port = d.control.port ? choose_metrics_port(&c) : 0;
 	/* No folder is made for a port that is in use; of one that is there prepare_dir() tells who has it. */
@@ -644,6 +726,9 @@ int cmd_dev(int argc, char **argv)
 	    (d.control.port == 0 || dev_control_add(&d.control, d.launcher, d.dir,
 						    &(struct dev_brokers){ d.brokers, d.port, d.metrics_port }))) {
 		write_quorum_restarts(&d);
+		d.startup_options.quorum_port = d.ports[0];
+		if (d.startup_options.broker_port)
+			d.startup = dev_startup_new(d.launcher, &d.startup_options);
 		status = dev_launcher_run(d.launcher);
 	}
 	remove_run_dirs(&d);

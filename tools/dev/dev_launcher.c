@@ -356,6 +356,11 @@ struct dev_launcher *dev_launcher_new(const struct dev_launcher_hooks *hooks)
 	return launcher;
 }
 
+struct loop_os *dev_launcher_loop(const struct dev_launcher *launcher)
+{
+	return launcher->os_loop;
+}
+
 struct dev_process *dev_launcher_add(struct dev_launcher *launcher, enum dev_kind kind, int id)
 {
 	char path[PATH_MAX];

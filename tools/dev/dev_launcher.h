@@ -14,6 +14,7 @@ enum dev_kind { DEV_CONTROL, DEV_BROKER, DEV_QUORUM, DEV_KIND_N };
 
 struct dev_launcher;
 struct dev_process;
+struct loop_os;
 
 struct dev_launcher_hooks {
 	bool (*is_ready)(void *user);		/* polled until it is true; may block briefly */
@@ -24,6 +25,7 @@ struct dev_launcher_hooks {
 
 /* There is one launcher in a process, and it lives until the process exits. */
 struct dev_launcher *dev_launcher_new(const struct dev_launcher_hooks *hooks);
+struct loop_os *dev_launcher_loop(const struct dev_launcher *launcher);
 /* Adds a process; id is its node id. Returns NULL, having printed an error, if its program is not installed. */
 struct dev_process *dev_launcher_add(struct dev_launcher *launcher, enum dev_kind kind, int id);
 /* Appends one argument to the process's command line. */

@@ -1,0 +1,229 @@
+/* dev_startup.c - see dev_startup.h. */
+#include "dev_startup.h"
+
+#include "auth/records.h"
+#include "auth/sasl/sasl_client.h"
+#include "base/assert.h"
+#include "client/kafka.h"
+#include "client/quorum.h"
+#include "os/clock_os.h"
+#include "os/crypto/crypto_os.h"
+#include "os/log_os.h"
+#include "os/net/net_os.h"
+#include "tools/cli.h"
+#include "wire/kafka_error.h"
+#include "wire/kafka_gen.h"
+
+#define CLIENT_ID "moldau-dev"
+#define BROKER_USER "1"			/* any number may log in with the broker key */
+#define FRAME_BYTES_MAX (16u << 20)
+#define REQUEST_TIMEOUT_MS 30000
+#define ENDPOINTS_OF_BROKERS 1
+#define CREATE_TOPICS_VERSION 4		/* the first with the broker's default for the partitions */
+
+enum step { READ_BROKER_KEY, AWAIT_BROKER, CREATE_TOPICS, DONE };
+
+struct dev_startup {
+	struct dev_startup_options options;
+	struct kafka_client_options client_options;
+	struct qclient *quorum;
+	struct kafka_client *broker;
+	uint8_t broker_key[AUTH_BROKER_KEY_BYTES];
+	enum step step;
+	bool is_waiting;		/* for a response */
+	uint32_t topics_done;
+	uint64_t next_report_us;
+};
+
+static void on_broker_key(void *ctx, int err, int64_t zxid, const struct q_node *nodes, uint32_t n)
+{
+	struct dev_startup *startup = ctx;
+	struct bytes key;
+
+	(void)zxid;
+	startup->is_waiting = false;
+	if (err != OK || n != 1 || !auth_decode_broker_key(nodes[0].value, &key))
+		return;
+	memcpy(startup->broker_key, key.p, sizeof startup->broker_key);
+	startup->step = AWAIT_BROKER;
+}
+
+static void read_broker_key(struct dev_startup *startup)
+{
+	if (startup->quorum && q_state(startup->quorum) == Q_EXPIRED) {
+		q_close(startup->quorum);
+		startup->quorum = NULL;
+	}
+	if (!startup->quorum) {
+		const struct kafka_client_options *client = &startup->client_options;
+		static const struct q_events no_events;
+		char address[32];
+		const struct q_options options = {
+			.address_list = address, .session_timeout_ms = REQUEST_TIMEOUT_MS, .name = "moldau dev",
+			.liveness_fd = -1,
+		};
+
+		snprintf(address, sizeof address, "127.0.0.1:%d", startup->options.quorum_port);
+		int err = q_open(client->net, client->loop, client->clock, &options, &no_events, NULL, &startup->quorum);
+
+		must(err == OK);
+	}
+	if (q_state(startup->quorum) != Q_READY)
+		return;
+	startup->is_waiting = true;
+	q_get(startup->quorum, STR(AUTH_BROKER_KEY_PATH), false, on_broker_key, startup);
+}
+
+static int get_tls(void *ctx, struct net_tls **ret_tls)
+{
+	(void)ctx;
+	*ret_tls = NULL;
+	return OK;
+}
+
+static int get_credential(void *ctx, struct sasl_credential *ret)
+{
+	const struct dev_startup *startup = ctx;
+
+	if (!startup->options.is_secured)
+		return E_NOENT;
+	*ret = (struct sasl_credential){ crypto_os(), SASL_BROKER, .user = STR(BROKER_USER),
+					 .secret = { (const char *)startup->broker_key, sizeof startup->broker_key } };
+	return OK;
+}
+
+static void advance(struct dev_startup *startup)
+{
+	startup->step = startup->topics_done < startup->options.topics_n ? CREATE_TOPICS : DONE;
+}
+
+static void on_cluster_described(void *ctx, int err, const void *message)
+{
+	struct dev_startup *startup = ctx;
+	const struct describe_cluster_response *response = message;
+
+	startup->is_waiting = false;
+	if (err == OK && response->brokers_n > 0)
+		advance(startup);
+}
+
+static void describe_cluster(struct dev_startup *startup)
+{
+	const struct describe_cluster_request request = { .endpoint_type = ENDPOINTS_OF_BROKERS };
+
+	startup->is_waiting = true;
+	kafka_client_send(startup->broker, KAFKA_DESCRIBE_CLUSTER, 0, &request, REQUEST_TIMEOUT_MS,
+			  on_cluster_described, startup);
+}
+
+static void on_topic_created(void *ctx, int err, const void *message)
+{
+	struct dev_startup *startup = ctx;
+	const struct create_topics_response *response = message;
+
+	if (err != OK || response->topics_n != 1 || kafka_error_retriable(response->topics[0].error_code)) {
+		startup->is_waiting = false;
+		return;
+	}
+	int16_t code = response->topics[0].error_code;
+
+	if (code == KAFKA_NONE || code == KAFKA_TOPIC_ALREADY_EXISTS) {
+		startup->is_waiting = false;
+		startup->topics_done++;
+		advance(startup);
+		return;
+	}
+	struct str name = response->topics[0].name, reason = response->topics[0].error_message;
+	char detail[1024];
+
+	if (reason.len <= 0)
+		reason = str_of(kafka_error_text(code));
+	snprintf(detail, sizeof detail, "%.*s: %.*s", (int)name.len, name.p, (int)reason.len, reason.p);
+	cli_error("a topic cannot be created", detail, "Correct KAFKA_CREATE_TOPICS.");
+	startup->client_options.loop->calls->stop(startup->client_options.loop, CLI_FAILED);
+}
+
+static void create_next_topic(struct dev_startup *startup)
+{
+	const struct initial_topic *wanted = &startup->options.topics[startup->topics_done];
+	struct create_topics_request request = { .topics_n = 1, .timeout_ms = REQUEST_TIMEOUT_MS / 2 };
+	__typeof__(*request.topics) topic = {
+		.name = wanted->name, .num_partitions = wanted->partitions, .replication_factor = 1,
+	};
+	__typeof__(*topic.configs) policy = { .name = STR("cleanup.policy"), .value = wanted->cleanup_policy };
+
+	if (wanted->cleanup_policy.len > 0) {
+		topic.configs = &policy;
+		topic.configs_n = 1;
+	}
+	request.topics = &topic;
+	startup->is_waiting = true;
+	kafka_client_send(startup->broker, KAFKA_CREATE_TOPICS, CREATE_TOPICS_VERSION, &request, REQUEST_TIMEOUT_MS,
+			  on_topic_created, startup);
+}
+
+struct dev_startup *dev_startup_new(struct dev_launcher *launcher, const struct dev_startup_options *options)
+{
+	static const struct kafka_client_security security = { get_tls, get_credential, NULL };
+	struct dev_startup *startup = mem_alloc(sizeof *startup);
+	struct loop_os *loop = dev_launcher_loop(launcher);
+
+	startup->options = *options;
+	startup->step = options->is_secured ? READ_BROKER_KEY : AWAIT_BROKER;
+	startup->client_options = (struct kafka_client_options){
+		.net = net_os_new(loop, FRAME_BYTES_MAX), .loop = loop_os_port(loop), .clock = clock_os(),
+		.client_id = CLIENT_ID, .response_bytes_max = FRAME_BYTES_MAX, .security = &security,
+		.security_ctx = startup,
+	};
+	startup->broker = kafka_client_new(&startup->client_options, STR("127.0.0.1"), (uint16_t)options->broker_port);
+	log_os_least("error");		/* connections are refused until the processes listen */
+	return startup;
+}
+
+static void close_connections(struct dev_startup *startup)
+{
+	if (startup->quorum)
+		q_close(startup->quorum);
+	startup->quorum = NULL;
+	kafka_client_free(startup->broker);
+	startup->broker = NULL;
+	log_os_least("info");
+}
+
+static void report_long_wait(struct dev_startup *startup)
+{
+	static const char *const awaited[] = {
+		[READ_BROKER_KEY] = "the broker key", [AWAIT_BROKER] = "the broker", [CREATE_TOPICS] = "the topics",
+		[DONE] = "the control plane",
+	};
+	struct clock *clock = startup->client_options.clock;
+	uint64_t now_us = clock->mono_us(clock);
+
+	if (now_us < startup->next_report_us)
+		return;
+	if (startup->next_report_us > 0)
+		fprintf(stderr, "moldau: still waiting for %s\n", awaited[startup->step]);
+	startup->next_report_us = now_us + CLI_STILL_WAITING_S * UINT64_C(1000000);
+}
+
+bool dev_startup_poll(struct dev_startup *startup)
+{
+	report_long_wait(startup);
+	if (startup->is_waiting)
+		return false;
+	switch (startup->step) {
+	case READ_BROKER_KEY:
+		read_broker_key(startup);
+		return false;
+	case AWAIT_BROKER:
+		describe_cluster(startup);
+		return false;
+	case CREATE_TOPICS:
+		create_next_topic(startup);
+		return false;
+	case DONE:
+		break;
+	}
+	close_connections(startup);
+	return true;
+}

@@ -1,0 +1,29 @@
+/*
+ * dev_startup.h - waits until the one broker of `moldau dev` serves clients, and creates its initial topics.
+ *
+ * It connects to the inter-broker listener. If the broker is secured, it logs in with the broker key from the quorum,
+ * so that it needs no user and no ACL.
+ *
+ *   read the broker key (if secured) -> DescribeCluster, until the broker is listed -> CreateTopics -> done
+ */
+#ifndef TOOLS_DEV_STARTUP_H
+#define TOOLS_DEV_STARTUP_H
+
+#include "dev_launcher.h"
+#include "variables/variables.h"
+
+struct dev_startup;
+
+struct dev_startup_options {
+	int quorum_port, broker_port;		/* on 127.0.0.1 */
+	bool is_secured;
+	const struct initial_topic *topics;	/* borrowed */
+	uint32_t topics_n;
+};
+
+/* It lives as long as the launcher. */
+struct dev_startup *dev_startup_new(struct dev_launcher *launcher, const struct dev_startup_options *options);
+/* Takes the next step without blocking, and returns whether all are done. A refused topic stops the launcher. */
+bool dev_startup_poll(struct dev_startup *startup);
+
+#endif

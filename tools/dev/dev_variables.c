@@ -1,0 +1,259 @@
+/* dev_variables.c - see dev_variables.h. */
+#include "dev_variables.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "dev_probe.h"
+#include "os/disk/file_os.h"
+#include "os/shm_os.h"
+
+#define OPTION "kafka-variables"
+#define MARKER_FILE "kafka-variables"
+#define PATH_BYTES (PATH_MAX + 64)
+
+static const char *const listener_settings[] = {
+	"listeners", "advertised.listeners", "listener.security.protocol.map", "inter.broker.listener.name",
+};
+
+static bool has_file(const char *dir, const char *name)
+{
+	char path[PATH_BYTES];
+
+	snprintf(path, sizeof path, "%s/%s", dir, name);
+	return access(path, F_OK) == 0;
+}
+
+static char *read_file(void *ctx, const char *path)
+{
+	(void)ctx;
+	return file_read_text(path, NULL);
+}
+
+static bool sets(const char *setting, const char *name)
+{
+	return strncmp(setting, name, strlen(name)) == 0 && setting[strlen(name)] == '=';
+}
+
+/* Removes the settings that a --set after the option overrides. */
+static void drop_overridden(struct properties *settings, const struct cli *c)
+{
+	struct properties kept = { 0 };
+
+	for (uint32_t i = 0; i < settings->n; i++) {
+		const struct property *property = &settings->v[i];
+		bool is_overridden = false;
+
+		for (int k = c->n_set - 1; strcmp(c->set[k].name, OPTION) != 0; k--)
+			is_overridden |= strcmp(c->set[k].name, "set") == 0 && sets(c->set[k].value, property->name);
+		if (!is_overridden)
+			properties_set(&kept, property->name, strlen(property->name), property->value);
+	}
+	properties_release(settings);
+	*settings = kept;
+}
+
+/* Collects the command line's settings of listeners. Returns whether one of them stands after the option. */
+static bool find_own_listeners(const struct cli *c, struct properties *ret)
+{
+	bool is_after_option = false, is_own = false;
+
+	for (int k = 0; k < c->n_set; k++) {
+		is_after_option |= strcmp(c->set[k].name, OPTION) == 0;
+		for (size_t i = 0; i < sizeof listener_settings / sizeof *listener_settings; i++) {
+			const char *name = listener_settings[i];
+
+			if (strcmp(c->set[k].name, "set") != 0 || !sets(c->set[k].value, name))
+				continue;
+			properties_set(ret, name, strlen(name), c->set[k].value + strlen(name) + 1);
+			is_own |= is_after_option;
+		}
+	}
+	return is_own;
+}
+
+static void find_meta_file(const struct cli *c, const char *dir, char ret[PATH_BYTES])
+{
+	const char *setting;
+
+	snprintf(ret, PATH_BYTES, "%s/broker/meta.properties", dir);
+	for (int i = 0; (setting = cli_values(c, "set", i)) != NULL; i++)
+		if (sets(setting, "log.dirs"))
+			snprintf(ret, PATH_BYTES, "%s/meta.properties", strchr(setting, '=') + 1);
+}
+
+/* A broker refuses data that has another node id or cluster id, so the ids of an earlier start stay. */
+static void choose_ids(struct kafka_variables *kafka, const struct cli *c, const char *dir)
+{
+	struct properties meta = { 0 };
+	char path[PATH_BYTES], unused[CONF_ERR_BYTES], given[16];
+
+	snprintf(given, sizeof given, "%d", kafka->node_id);
+	find_meta_file(c, dir, path);
+	(void)file_read_properties(&meta, path, unused, sizeof unused);
+	const struct property *node = properties_find(&meta, "node.id"), *cluster = properties_find(&meta, "cluster.id");
+
+	if (node && kafka->node_id >= 0 && strcmp(node->value, given) != 0)
+		printable_line(stderr, "moldau: the broker keeps the node id %s of its stored data", node->value);
+	if (cluster && kafka->cluster_id[0] && strcmp(cluster->value, kafka->cluster_id) != 0)
+		printable_line(stderr, "moldau: the cluster keeps the id %s of its stored data", cluster->value);
+	if (node || kafka->node_id >= 0)
+		properties_set(&kafka->settings, "node.id", strlen("node.id"), node ? node->value : given);
+	if (has_file(dir, "quorum") || has_file(dir, "quorum-1"))
+		kafka->cluster_id[0] = 0;
+	properties_release(&meta);
+}
+
+static bool add_loopback_listener(struct kafka_variables *kafka)
+{
+	const char *listeners = properties_find(&kafka->settings, "listeners")->value;
+	char suffix[16];
+	int port;
+
+	do {
+		if (!dev_probe_port_free(1, 0, &port)) {
+			cli_error("no port for the inter-broker listener", strerror(errno), NULL);
+			return false;
+		}
+		snprintf(suffix, sizeof suffix, ":%d", port);
+	} while (strstr(listeners, suffix));
+	kafka_variables_add_loopback_listener(kafka, port);
+	return true;
+}
+
+static bool translate(struct kafka_variables *kafka, const struct properties *own_listeners)
+{
+	const struct kafka_variables_input input = {
+		.environment = (const char *const *)environ, .own_listeners = own_listeners, .read_file = read_file,
+	};
+
+	if (kafka_variables_read(&input, kafka))
+		return true;
+	cli_error("Kafka's environment variables cannot be applied", kafka->error, NULL);
+	return false;
+}
+
+/* The variables describe one broker. Several brokers start without them, unless that would drop their security. */
+static bool check_for_several_brokers(void)
+{
+	struct kafka_variables kafka;
+	bool ok = translate(&kafka, NULL);
+
+	if (ok && kafka.is_secured) {
+		cli_error("the security settings in Kafka's environment variables apply to one broker only", NULL,
+			  "Leave out --brokers, or give the settings with --set.");
+		ok = false;
+	}
+	if (ok && kafka_variables_are_present((const char *const *)environ))
+		printable_line(stderr, "moldau: all KAFKA_ variables are ignored, because there are several brokers");
+	kafka_variables_release(&kafka);
+	return ok;
+}
+
+/* A volume that is still mounted where Kafka kept its data stays empty, and the records end with the container. */
+static void report_data_directory(const char *dir)
+{
+	char cwd[PATH_MAX] = "";
+
+	if (dir[0] != '/' && !getcwd(cwd, sizeof cwd))
+		return;
+	printable_line(stderr, "moldau: the data is in %s%s%s, and not in Kafka's log directory. To keep the data, "
+			       "mount a volume there.", cwd, cwd[0] ? "/" : "", dir);
+}
+
+static bool load(struct dev_variables *variables, const struct cli *c, const char *dir,
+		 const struct properties *own_listeners)
+{
+	bool is_present = kafka_variables_are_present((const char *const *)environ);
+	struct kafka_variables *kafka = &variables->kafka;
+
+	/*
+	 * Release 0.9.0 ignored the variables. Those that were left in a working container must not take effect with an
+	 * upgrade, since they may shorten the retention or lock clients out.
+	 */
+	if (own_listeners && has_file(dir, "quorum.port") && !has_file(dir, MARKER_FILE)) {
+		if (is_present)
+			printable_line(stderr, "moldau: all KAFKA_ variables are ignored, including those for security, as "
+					       "in the release that created the data. To apply them, create the empty "
+					       "file %s/" MARKER_FILE ".", dir);
+		return true;
+	}
+	variables->marks_directory = true;
+	if (!translate(kafka, own_listeners))
+		return false;
+	if (kafka->has_listeners && !add_loopback_listener(kafka))
+		return false;
+	if (kafka->skipped.len > 0)
+		printable_line(stderr, "moldau: skipped these variables, which have no effect here: %.*s",
+			       (int)kafka->skipped.len, (const char *)kafka->skipped.p);
+	choose_ids(kafka, c, dir);
+	drop_overridden(&kafka->settings, c);
+	if (is_present)
+		report_data_directory(dir);
+	return true;
+}
+
+bool dev_variables_load(struct dev_variables *variables, const struct cli *c, const char *dir, int brokers)
+{
+	struct properties listeners = { 0 };
+
+	if (!cli_has(c, OPTION) || brokers == 0)
+		return true;
+	if (brokers > 1)
+		return check_for_several_brokers();
+	bool is_own = find_own_listeners(c, &listeners);
+	bool ok = load(variables, c, dir, is_own ? &listeners : NULL);
+
+	properties_release(&listeners);
+	return ok;
+}
+
+bool dev_variables_override(const struct dev_variables *variables, const char *setting)
+{
+	const struct properties *settings = &variables->kafka.settings;
+
+	for (uint32_t i = 0; i < settings->n; i++)
+		if (sets(setting, settings->v[i].name))
+			return true;
+	return false;
+}
+
+const char *dev_variables_option(const struct dev_variables *variables, const struct cli *c, int i)
+{
+	const char *setting;
+
+	for (int k = 0; (setting = cli_values(c, "set", k)) != NULL; k++)
+		if (!dev_variables_override(variables, setting) && i-- == 0)
+			return setting;
+	return NULL;
+}
+
+static bool write_file(const char *path, const struct buf *text)
+{
+	int err = shm_write(path, text->p, text->len);
+
+	if (err != OK)
+		cli_error("cannot write a file", path, err_text(err));
+	return err == OK;
+}
+
+bool dev_variables_save(const struct dev_variables *variables, const char *dir, const char *settings_path)
+{
+	const struct properties *settings = &variables->kafka.settings;
+	char marker[PATH_BYTES];
+	struct buf text;
+	bool ok = true;
+
+	buf_init(&text, SIZE_MAX / 2);
+	snprintf(marker, sizeof marker, "%s/" MARKER_FILE, dir);
+	if (variables->marks_directory && !has_file(dir, MARKER_FILE))
+		ok = write_file(marker, &text);
+	for (uint32_t i = 0; i < settings->n; i++)
+		property_write(&text, settings->v[i].name, settings->v[i].value);
+	if (ok && settings->n > 0)
+		ok = write_file(settings_path, &text);
+	buf_release(&text);
+	return ok;
+}

@@ -1,0 +1,30 @@
+/*
+ * dev_variables.h - `moldau dev --kafka-variables`: combines Kafka's variables (variables/variables.h) with the command
+ * line and with what the data directory already stores.
+ *
+ * A --set before --kafka-variables is a default that the variables override. A --set after it overrides them.
+ */
+#ifndef TOOLS_DEV_VARIABLES_H
+#define TOOLS_DEV_VARIABLES_H
+
+#include "tools/cli.h"
+#include "variables/variables.h"
+
+struct dev_variables {			/* starts zeroed, and lives until the process exits */
+	struct kafka_variables kafka;
+	bool marks_directory;
+};
+
+/* Reads the environment, and lists the skipped variables. False: an error was printed. */
+bool dev_variables_load(struct dev_variables *variables, const struct cli *c, const char *dir, int brokers);
+/* Whether a variable sets the setting of this NAME=VALUE. */
+bool dev_variables_override(const struct dev_variables *variables, const char *setting);
+/* The i-th --set that no variable overrides, or NULL. */
+const char *dev_variables_option(const struct dev_variables *variables, const struct cli *c, int i);
+/*
+ * Records in the data directory that variables apply to it, and writes their settings to a file for the broker: they
+ * may contain passwords, which every user could read in a command line. False: an error was printed.
+ */
+bool dev_variables_save(const struct dev_variables *variables, const char *dir, const char *settings_path);
+
+#endif

@@ -1,0 +1,127 @@
+/* tls.c - the variables and directories through which Kafka's images find key stores and their passwords. */
+#include "base/mem.h"
+#include "translation.h"
+
+#define SECRETS_DIRECTORY "/etc/kafka/secrets"
+
+/* Apache Kafka's and Confluent's variables name files in SECRETS_DIRECTORY. */
+static const struct secret_file {
+	const char *variable, *setting;
+	bool is_password;		/* the setting is the file's text, and not its path */
+} secret_files[] = {
+	{ "ssl.keystore.filename", "ssl.keystore.location", false },
+	{ "ssl.keystore.credentials", "ssl.keystore.password", true },
+	{ "ssl.key.credentials", "ssl.key.password", true },
+	{ "ssl.truststore.filename", "ssl.truststore.location", false },
+	{ "ssl.truststore.credentials", "ssl.truststore.password", true },
+};
+
+static const char *const bitnami_directories[] = { "/opt/bitnami/kafka/config/certs", "/bitnami/kafka/config/certs" };
+
+static bool translate_secret_file(struct translation *t, const struct secret_file *file)
+{
+	struct variable *variable = translation_find(t, file->variable);
+
+	if (!variable)
+		return true;
+	char *path = translation_format(SECRETS_DIRECTORY "/%s", variable->value);
+	char *text = translation_read_file(t, path, variable->name);
+	bool ok = text != NULL;
+
+	variable->is_taken = true;
+	translation_set(t, file->setting, file->is_password ? text : path);
+	mem_free(path);
+	mem_free(text);
+	return ok;
+}
+
+/* Sets the setting to the path or the text of one of Bitnami's files. False: the file is not mounted. */
+static bool use_bitnami_file(struct translation *t, const char *name, const char *setting, bool wants_text)
+{
+	bool is_found = false;
+
+	for (size_t i = 0; !is_found && i < sizeof bitnami_directories / sizeof *bitnami_directories; i++) {
+		char *path = translation_format("%s/%s", bitnami_directories[i], name);
+		char *text = t->input->read_file(t->input->ctx, path);
+
+		is_found = text != NULL;
+		if (is_found)
+			translation_set(t, setting, wants_text ? text : path);
+		mem_free(path);
+		mem_free(text);
+	}
+	return is_found;
+}
+
+/* False: no key store of Bitnami's is mounted. */
+static bool use_bitnami_stores(struct translation *t, bool is_pem)
+{
+	if (is_pem) {
+		if (!use_bitnami_file(t, "kafka.keystore.key", "ssl.keystore.key", true))
+			return false;
+		use_bitnami_file(t, "kafka.keystore.pem", "ssl.keystore.certificate.chain", true);
+	} else if (!use_bitnami_file(t, "kafka.keystore.jks", "ssl.keystore.location", false)) {
+		return false;
+	}
+	use_bitnami_file(t, is_pem ? "kafka.truststore.pem" : "kafka.truststore.jks", "ssl.truststore.location", false);
+	return true;
+}
+
+/* Bitnami's image requires client certificates unless KAFKA_TLS_CLIENT_AUTH says otherwise. */
+static void translate_bitnami_client_auth(struct translation *t, bool has_stores)
+{
+	const char *client_auth = translation_take(t, "tls.client.auth");
+
+	if (!client_auth && has_stores)
+		client_auth = "required";
+	translation_set(t, "ssl.client.auth", client_auth);
+	for (uint32_t i = 0; i < t->variables_n; i++) {
+		struct variable *variable = &t->variables[i];
+		int listener_len = (int)strlen(variable->setting) - (int)strlen("tls..client.auth");
+
+		if (listener_len <= 0 || strncmp(variable->setting, "tls.", strlen("tls.")) != 0)
+			continue;
+		struct str listener = { variable->setting + strlen("tls."), listener_len };
+
+		if (strcmp(listener.p + listener.len, ".client.auth") != 0)
+			continue;
+		char *written = listener_setting_name(listener, NULL, "ssl.client.auth");
+		char *setting = listener_setting_resolve(t, written);
+
+		if (setting)
+			translation_set(t, setting, translation_take(t, variable->setting));
+		mem_free(written);
+		mem_free(setting);
+	}
+}
+
+static bool translate_bitnami_tls(struct translation *t)
+{
+	const char *type = translation_take(t, "tls.type");
+	bool is_pem = type && strcmp(type, "PEM") == 0;
+	char *password;
+
+	if (type && !is_pem && strcmp(type, "JKS") != 0)
+		return translation_fail(t, "KAFKA_TLS_TYPE must be JKS or PEM");
+	if (!translation_take_secret(t, "certificate.password", &password))
+		return false;
+	translation_set(t, "ssl.key.password", password);
+	if (!is_pem) {
+		translation_set(t, "ssl.keystore.password", password);
+		translation_set(t, "ssl.truststore.password", password);
+	}
+	mem_free(password);
+	translate_bitnami_client_auth(t, use_bitnami_stores(t, is_pem));
+	translation_set(t, "ssl.truststore.location", translation_take(t, "tls.truststore.file"));
+	return true;
+}
+
+bool translate_tls(struct translation *t)
+{
+	if (!t->has_tls)
+		return true;
+	for (size_t i = 0; i < sizeof secret_files / sizeof *secret_files; i++)
+		if (!translate_secret_file(t, &secret_files[i]))
+			return false;
+	return translate_bitnami_tls(t);
+}
