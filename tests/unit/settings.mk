@@ -25,3 +25,20 @@ tests_unit_test_effect_tap_SOURCES = %D%/meta/test_effect.c %D%/control/test_hos
 tests_unit_test_effect_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS)
 tests_unit_test_effect_tap_LDADD = $(META_LIBS) $(BASE_LIBS) $(CRITERION_LIBS)
 endif
+
+# The variables of Kafka's container images.
+if HAVE_CRITERION
+check_PROGRAMS += tests/unit/test_kafka_variables.tap
+TESTS += tests/unit/test_kafka_variables.tap
+tests_unit_test_kafka_variables_tap_SOURCES = %D%/dev/test_kafka_variables.c $(KAFKA_VARIABLES)
+tests_unit_test_kafka_variables_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS)
+tests_unit_test_kafka_variables_tap_LDADD = $(AUTH_LIBS) $(BASE_LIBS) $(CRITERION_LIBS)
+endif
+
+check_PROGRAMS += tests/fuzz/fuzz_kafka_variables
+tests_fuzz_fuzz_kafka_variables_SOURCES = tests/fuzz/fuzz_kafka_variables.c $(FUZZ_MAIN) $(KAFKA_VARIABLES)
+tests_fuzz_fuzz_kafka_variables_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/kafka_variables"'
+tests_fuzz_fuzz_kafka_variables_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
+tests_fuzz_fuzz_kafka_variables_LDADD = $(AUTH_LIBS) $(BASE_LIBS)
+EXTRA_DIST += tests/fuzz/corpus/kafka_variables
+TESTS += tests/fuzz/fuzz_kafka_variables

@@ -59,7 +59,9 @@ static void read_broker_key(struct dev_startup *startup)
 		static const struct q_events no_events;
 		char address[32];
 		const struct q_options options = {
-			.address_list = address, .session_timeout_ms = REQUEST_TIMEOUT_MS, .name = "moldau dev",
+			.address_list = address,
+			.session_timeout_ms = REQUEST_TIMEOUT_MS,
+			.name = "moldau dev",
 			.liveness_fd = -1,
 		};
 
@@ -148,7 +150,9 @@ static void create_next_topic(struct dev_startup *startup)
 	const struct initial_topic *wanted = &startup->options.topics[startup->topics_done];
 	struct create_topics_request request = { .topics_n = 1, .timeout_ms = REQUEST_TIMEOUT_MS / 2 };
 	__typeof__(*request.topics) topic = {
-		.name = wanted->name, .num_partitions = wanted->partitions, .replication_factor = 1,
+		.name = wanted->name,
+		.num_partitions = wanted->partitions,
+		.replication_factor = 1,
 	};
 	__typeof__(*topic.configs) policy = { .name = STR("cleanup.policy"), .value = wanted->cleanup_policy };
 
@@ -171,8 +175,12 @@ struct dev_startup *dev_startup_new(struct dev_launcher *launcher, const struct 
 	startup->options = *options;
 	startup->step = options->is_secured ? READ_BROKER_KEY : AWAIT_BROKER;
 	startup->client_options = (struct kafka_client_options){
-		.net = net_os_new(loop, FRAME_BYTES_MAX), .loop = loop_os_port(loop), .clock = clock_os(),
-		.client_id = CLIENT_ID, .response_bytes_max = FRAME_BYTES_MAX, .security = &security,
+		.net = net_os_new(loop, FRAME_BYTES_MAX),
+		.loop = loop_os_port(loop),
+		.clock = clock_os(),
+		.client_id = CLIENT_ID,
+		.response_bytes_max = FRAME_BYTES_MAX,
+		.security = &security,
 		.security_ctx = startup,
 	};
 	startup->broker = kafka_client_new(&startup->client_options, STR("127.0.0.1"), (uint16_t)options->broker_port);
@@ -193,7 +201,9 @@ static void close_connections(struct dev_startup *startup)
 static void report_long_wait(struct dev_startup *startup)
 {
 	static const char *const awaited[] = {
-		[READ_BROKER_KEY] = "the broker key", [AWAIT_BROKER] = "the broker", [CREATE_TOPICS] = "the topics",
+		[READ_BROKER_KEY] = "the broker key",
+		[AWAIT_BROKER] = "the broker",
+		[CREATE_TOPICS] = "the topics",
 		[DONE] = "the control plane",
 	};
 	struct clock *clock = startup->client_options.clock;

@@ -15,7 +15,10 @@
 #define PATH_BYTES (PATH_MAX + 64)
 
 static const char *const listener_settings[] = {
-	"listeners", "advertised.listeners", "listener.security.protocol.map", "inter.broker.listener.name",
+	"listeners",
+	"advertised.listeners",
+	"listener.security.protocol.map",
+	"inter.broker.listener.name",
 };
 
 static bool has_file(const char *dir, const char *name)
@@ -126,7 +129,9 @@ static bool add_loopback_listener(struct kafka_variables *kafka)
 static bool translate(struct kafka_variables *kafka, const struct properties *own_listeners)
 {
 	const struct kafka_variables_input input = {
-		.environment = (const char *const *)environ, .own_listeners = own_listeners, .read_file = read_file,
+		.environment = (const char *const *)environ,
+		.own_listeners = own_listeners,
+		.read_file = read_file,
 	};
 
 	if (kafka_variables_read(&input, kafka))
@@ -160,7 +165,8 @@ static void report_data_directory(const char *dir)
 	if (dir[0] != '/' && !getcwd(cwd, sizeof cwd))
 		return;
 	printable_line(stderr, "moldau: the data is in %s%s%s, and not in Kafka's log directory. To keep the data, "
-			       "mount a volume there.", cwd, cwd[0] ? "/" : "", dir);
+			       "mount a volume there.",
+		       cwd, cwd[0] ? "/" : "", dir);
 }
 
 static bool load(struct dev_variables *variables, const struct cli *c, const char *dir,
@@ -177,7 +183,8 @@ static bool load(struct dev_variables *variables, const struct cli *c, const cha
 		if (is_present)
 			printable_line(stderr, "moldau: all KAFKA_ variables are ignored, including those for security, as "
 					       "in the release that created the data. To apply them, create the empty "
-					       "file %s/" MARKER_FILE ".", dir);
+					       "file %s/" MARKER_FILE ".",
+				       dir);
 		return true;
 	}
 	variables->marks_directory = true;

@@ -11,7 +11,12 @@
 
 /* Any of these variables replaces the default listeners. */
 static const char *const address_settings[] = {
-	"listeners", "advertised.listeners", PROTOCOL_MAP, "advertised.host.name", "advertised.port", "port",
+	"listeners",
+	"advertised.listeners",
+	PROTOCOL_MAP,
+	"advertised.host.name",
+	"advertised.port",
+	"port",
 };
 
 /* The images of Apache Kafka and Confluent open each advertised listener on all addresses, at the advertised port. */

@@ -10,7 +10,8 @@
 #define BITNAMI_DIRECTORY "/opt/bitnami/"
 
 static const char *const bitnami_jaas_files[] = {
-	"/opt/bitnami/kafka/config/kafka_jaas.conf", "/bitnami/kafka/config/kafka_jaas.conf",
+	"/opt/bitnami/kafka/config/kafka_jaas.conf",
+	"/bitnami/kafka/config/kafka_jaas.conf",
 };
 
 /* The text of the JAAS file into *ret (mem_free), which is NULL if there is none. */

@@ -202,7 +202,8 @@ char *translation_read_file(struct translation *t, const char *path, const char 
 	/* VARIABLES-2. The path stays out, because people put the password itself where its file's name belongs. */
 	if (!text) {
 		translation_fail(t, "%s names a file that cannot be read. Mount the file, and make it readable for "
-				    "the container's user.", variable);
+				    "the container's user.",
+				 variable);
 		return NULL;
 	}
 	for (size_t len = strlen(text); len > 0 && strchr("\r\n", text[len - 1]); len--)

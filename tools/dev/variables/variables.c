@@ -9,19 +9,42 @@
 
 /* The launcher chooses these, or another step has dealt with them. */
 static const char *const reserved_settings[] = {
-	"listeners", "advertised.listeners", "listener.security.protocol.map", "controller.listener.names",
-	"inter.broker.listener.name", "security.inter.broker.protocol", "host.name", "node.id", "broker.id",
-	"cluster.id", "log.dir", "log.dirs", "run.dir", "pid.file", "log.level", "log.output", "quorum.", NULL,
+	"listeners",
+	"advertised.listeners",
+	"listener.security.protocol.map",
+	"controller.listener.names",
+	"inter.broker.listener.name",
+	"security.inter.broker.protocol",
+	"host.name",
+	"node.id",
+	"broker.id",
+	"cluster.id",
+	"log.dir",
+	"log.dirs",
+	"run.dir",
+	"pid.file",
+	"log.level",
+	"log.output",
+	"quorum.",
+	NULL,
 };
 
 /* A Java class in one of these decides who may do what. */
 static const char *const security_plugins[] = {
-	"ssl.", "sasl.", "security.providers", "principal.builder.class", "create.topic.policy.class.name",
-	"alter.config.policy.class.name", NULL,
+	"ssl.",
+	"sasl.",
+	"security.providers",
+	"principal.builder.class",
+	"create.topic.policy.class.name",
+	"alter.config.policy.class.name",
+	NULL,
 };
 
 static const char *const unsupported_security[] = {
-	"delegation.token.master.key", "delegation.token.secret.key", "authorizer.", NULL,
+	"delegation.token.master.key",
+	"delegation.token.secret.key",
+	"authorizer.",
+	NULL,
 };
 
 static const char *const tls_settings[] = { "ssl.", "tls.", NULL };
@@ -29,8 +52,10 @@ static const char *const sasl_settings[] = { "sasl.", NULL };
 
 /* The images of Apache Kafka and Bitnami read these files. */
 static const char *const mounted_files[] = {
-	"/mnt/shared/config/server.properties", "/bitnami/kafka/config/server.properties",
-	"/opt/bitnami/kafka/config/server.properties", NULL,
+	"/mnt/shared/config/server.properties",
+	"/bitnami/kafka/config/server.properties",
+	"/opt/bitnami/kafka/config/server.properties",
+	NULL,
 };
 
 static bool is_listed(const char *const *list, struct str setting)
@@ -54,7 +79,8 @@ static bool check_no_mounted_file(struct translation *t)
 			continue;
 		mem_free(text);
 		return translation_fail(t, "%s is mounted, but Moldau does not read that file. Give its settings as "
-					   "variables, and remove the mount.", *path);
+					   "variables, and remove the mount.",
+					*path);
 	}
 	return true;
 }
@@ -69,14 +95,16 @@ static bool check_single_node(struct translation *t)
 
 	if (roles && !strstr(roles->value, "broker"))
 		return translation_fail(t, "%s describes a controller without a broker. Remove this container: "
-					   "Moldau's broker brings its own controller.", roles->name);
+					   "Moldau's broker brings its own controller.",
+					roles->name);
 	if (!voters)
 		voters = translation_find(t, "controller.quorum.bootstrap.servers");
 	for (int32_t at = 0; voters && conf_list_next(str_of(voters->value), &at, &voter);)
 		voters_n++;
 	if (voters_n > 1)
 		return translation_fail(t, "%s names several nodes, but each container is a cluster of its own. Keep "
-					   "one broker, and remove this variable.", voters->name);
+					   "one broker, and remove this variable.",
+					voters->name);
 	return true;
 }
 
@@ -175,7 +203,8 @@ static bool translate_setting(struct translation *t, struct variable *variable)
 		ok = apply_setting(t, variable, value);
 	else if (class == CONF_CLASS_PLUGIN && is_listed(security_plugins, plain_setting(variable)))
 		ok = translation_fail(t, "%s names a Java class that controls access, and Moldau cannot load Java "
-					 "classes. Remove the variable if you can do without that class.", variable->name);
+					 "classes. Remove the variable if you can do without that class.",
+				      variable->name);
 	mem_free(value);
 	return ok;
 }
@@ -227,7 +256,8 @@ static bool list_skipped(struct translation *t)
 			continue;
 		if (is_lost_security_setting(t, variable))
 			return translation_fail(t, "%s is a security setting that Moldau does not support. Correct its "
-						   "name, or remove it if you can do without it.", variable->name);
+						   "name, or remove it if you can do without it.",
+						variable->name);
 		if (skipped->len > 0)
 			buf_put_str(skipped, STR(", "));
 		buf_put_str(skipped, str_of(variable->name));
