@@ -34,7 +34,8 @@ static void check_result(struct kafka_variables *variables)
 		const struct listener_security *loopback = &security.listeners[security.inter_broker];
 
 		must(variables->is_secured);
-		must(!str_is(loopback->name, "MOLDAU_LOOPBACK") || (loopback->sasl && !loopback->mechanisms[SASL_PLAIN]));
+		if (str_is(loopback->name, "MOLDAU_LOOPBACK"))
+			must(loopback->sasl && !loopback->mechanisms[SASL_PLAIN]);
 	}
 	security_settings_release(&security);
 	conf_free(conf);

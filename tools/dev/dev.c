@@ -450,7 +450,7 @@ static int choose_metrics_port(const struct cli *c)
 	return strrchr(listeners, ':') ? (int)strtol(strrchr(listeners, ':') + 1, NULL, 10) : 0;
 }
 
-/* A --set would override the file with the settings of Kafka's variables, so a default that they replace is left out. */
+/* A --set would override the file that Kafka's variables are in, so a default that they replace is left out. */
 __attribute__((format(printf, 3, 4)))
 static void add_default(const struct dev *d, struct dev_process *broker, const char *format, ...)
 {
@@ -493,7 +493,8 @@ static bool add_broker(struct dev *d, const struct cli *c, int id)
 		return false;
 	add_default(d, broker, "node.id=%d", id);
 	add_default(d, broker, "group.initial.rebalance.delay.ms=0");	/* as in Kafka's own quickstart */
-	add_default(d, broker, "clock.step.wait.ms=0");	/* it is stopped for hours, and expires data as Kafka does */
+	/* It is stopped for hours, and expires data as Kafka does. */
+	add_default(d, broker, "clock.step.wait.ms=0");
 	add_default(d, broker, "listeners=" LISTENERS, id, d->port);
 	add_default(d, broker, "log.dirs=%s", broker_log_dir(d, id, text, sizeof text));
 	add_default(d, broker, "run.dir=%s", broker_run_dir(d, id, text, sizeof text));
@@ -598,7 +599,7 @@ static void say_ready(void *user)
 	const struct dev *d = user;
 	char text[QUORUM_MAX * 24];
 
-	/* The image's health check looks for this descriptor. Unlike a file, it cannot be left from an earlier start. */
+	/* The image's health check looks for this descriptor. Unlike a file, it cannot outlive this process. */
 	(void)memfd_create("moldau-ready", MFD_CLOEXEC);
 	if (d->brokers > 0)
 		say_first_steps(d);
@@ -650,7 +651,7 @@ static const struct cli_option options[] = {
 	{ "brokers", true, "N", "brokers, 1 (default) to 16; broker i listens on 127.0.0.i" },
 	{ "workers", true, "N", "worker processes of each broker (default: cores / brokers)" },
 	{ "set", true, "NAME=VALUE", "a setting of all brokers; may be given several times" },
-	{ "kafka-variables", false, NULL, "read the KAFKA_* variables of Kafka's images; a later --set overrides them" },
+	{ "kafka-variables", false, NULL, "read the variables of Kafka's images; a later --set overrides them" },
 	{ "quorum", true, "N", "nodes of the quorum: 1 (default), 3 or 5" },
 	{ "no-broker", false, NULL, "the quorum only" },
 	{ "zookeeper-port", true, "PORT", "for ZooKeeper clients; the second node's is one higher, ..." },

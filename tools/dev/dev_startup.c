@@ -66,7 +66,8 @@ static void read_broker_key(struct dev_startup *startup)
 		};
 
 		snprintf(address, sizeof address, "127.0.0.1:%d", startup->options.quorum_port);
-		int err = q_open(client->net, client->loop, client->clock, &options, &no_events, NULL, &startup->quorum);
+		int err = q_open(client->net, client->loop, client->clock, &options, &no_events, NULL,
+				 &startup->quorum);
 
 		must(err == OK);
 	}

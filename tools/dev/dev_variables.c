@@ -96,7 +96,8 @@ static void choose_ids(struct kafka_variables *kafka, const struct cli *c, const
 	snprintf(given, sizeof given, "%d", kafka->node_id);
 	find_meta_file(c, dir, path);
 	(void)file_read_properties(&meta, path, unused, sizeof unused);
-	const struct property *node = properties_find(&meta, "node.id"), *cluster = properties_find(&meta, "cluster.id");
+	const struct property *node = properties_find(&meta, "node.id");
+	const struct property *cluster = properties_find(&meta, "cluster.id");
 
 	if (node && kafka->node_id >= 0 && strcmp(node->value, given) != 0)
 		printable_line(stderr, "moldau: the broker keeps the node id %s of its stored data", node->value);
@@ -181,9 +182,10 @@ static bool load(struct dev_variables *variables, const struct cli *c, const cha
 	 */
 	if (own_listeners && has_file(dir, "quorum.port") && !has_file(dir, MARKER_FILE)) {
 		if (is_present)
-			printable_line(stderr, "moldau: all KAFKA_ variables are ignored, including those for security, as "
-					       "in the release that created the data. To apply them, create the empty "
-					       "file %s/" MARKER_FILE ".",
+			printable_line(stderr,
+				       "moldau: all KAFKA_ variables are ignored, including those for security, as "
+				       "in the release that created the data. To apply them, create the empty "
+				       "file %s/" MARKER_FILE ".",
 				       dir);
 		return true;
 	}

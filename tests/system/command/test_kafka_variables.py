@@ -72,7 +72,7 @@ def test_the_examples_of_the_manual():
     with container(before):
         assert describe("kafka:29092")[1:] == ("1@kafka:29092", {})
         assert log().splitlines()[0].endswith(
-            ": KAFKA_PROCESS_ROLES, KAFKA_INTER_BROKER_LISTENER_NAME, KAFKA_CONTROLLER_QUORUM_VOTERS")
+            ": KAFKA_CONTROLLER_QUORUM_VOTERS, KAFKA_INTER_BROKER_LISTENER_NAME, KAFKA_PROCESS_ROLES")
     with container(after):
         assert describe("127.0.0.1:9092")[1:] == ("1@localhost:9092", {"orders": 3, "customers": 1})
         assert "compact" in moldau("topics", "describe", "customers").stdout

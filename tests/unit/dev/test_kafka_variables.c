@@ -114,8 +114,8 @@ Test(kafka_variables, names_and_ids)
 	expect_setting("num.partitions", "3");
 	expect_setting("ssl.principal.mapping.rules", "a\\b\n");
 	expect_setting("ssl.keystore.key", "a\nb");
-	expect_skipped("KAFKA_NUM_PARTITIONS, KAFKA_HEAP_OPTS, KAFKA_ZOOKEEPER_CONNECT, KAFKA_LOG_DIRS, "
-		       "KAFKA_SSL_KEY_PASSWORD");
+	expect_skipped("KAFKA_HEAP_OPTS, KAFKA_LOG_DIRS, KAFKA_NUM_PARTITIONS, KAFKA_SSL_KEY_PASSWORD, "
+		       "KAFKA_ZOOKEEPER_CONNECT");
 	cr_assert_eq(result.node_id, 0);
 	cr_assert_str_eq(result.cluster_id, "AAAAAAAAAAAAAAAAAAAAAQ");
 	accept_variables(LIST("KAFKA_KRAFT_CLUSTER_ID=any-text", "KAFKA_BROKER_ID=-1"));
@@ -155,7 +155,8 @@ Test(kafka_variables, security_that_cannot_be_honoured)
 Test(kafka_variables, key_stores)
 {
 	files = LIST("/etc/kafka/secrets/store", "", "/etc/kafka/secrets/word", (SECRET "\r\n"));
-	accept_variables(LIST(TLS_LISTENER, "KAFKA_SSL_KEYSTORE_FILENAME=store", "KAFKA_SSL_KEYSTORE_CREDENTIALS=word"));
+	accept_variables(LIST(TLS_LISTENER, "KAFKA_SSL_KEYSTORE_FILENAME=store",
+			      "KAFKA_SSL_KEYSTORE_CREDENTIALS=word"));
 	expect_setting("ssl.keystore.location", "/etc/kafka/secrets/store");
 	expect_setting("ssl.keystore.password", SECRET);
 	cr_assert_null(properties_find(&result.settings, "ssl.client.auth"));
@@ -189,7 +190,8 @@ Test(kafka_variables, jaas_file)
 		SECRET,
 	};
 
-	files = LIST("/jaas", "// don't\r\nClient {};KafkaServer { /* ; */ " JAAS_PLAIN_MODULE " required a=\"//;}\"; };"
+	files = LIST("/jaas", "// don't\r\nClient {};KafkaServer { /* ; */ "
+			      JAAS_PLAIN_MODULE " required a=\"//;}\"; };"
 			      "b.KafkaServer {\n" JAAS_PLAIN_MODULE " required b=c;\n};\n");
 	accept_variables(LIST("KAFKA_LISTENERS=A://:1,B://:2,C://:3", JAAS_FILE,
 			      "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=A:SASL_SSL,B:SASL_SSL,C:SASL_SSL",

@@ -53,7 +53,7 @@ static bool names_port_of_service(const char *name)
 	return false;
 }
 
-/* VARIABLES-3. For a service named kafka or kafka-ssl, every pod gets KAFKA_PORT=tcp://... or KAFKA_SSL_SERVICE_HOST. */
+/* VARIABLES-3. For a service kafka or kafka-ssl, pods get KAFKA_PORT=tcp://... or KAFKA_SSL_SERVICE_HOST. */
 static bool is_service_link(const char *name, struct str value)
 {
 	if (strstr(name, "_SERVICE_HOST") || strstr(name, "_SERVICE_PORT") || names_port_of_service(name))
@@ -148,7 +148,11 @@ bool translation_open(struct translation *t)
 			other->setting[0] = 0;
 		else if (other)
 			variable.setting[0] = 0;
-		vector_append(t->variables, t->variables_n, variable);
+		uint32_t at = 0;
+
+		while (at < t->variables_n && strcmp(t->variables[at].name, variable.name) < 0)
+			at++;
+		vector_insert(t->variables, t->variables_n, at, variable);
 		t->is_bitnami |= variable.is_bitnami;
 		if (t->variables_n > KAFKA_VARIABLES_MAX)
 			return translation_fail(t, "more than %d variables begin with KAFKA_", KAFKA_VARIABLES_MAX);

@@ -10,7 +10,7 @@
 
 struct variable {
 	char *name;			/* KAFKA_CFG_NUM_PARTITIONS */
-	char *setting;			/* num.partitions; "" if the name is malformed, or another variable overrides it */
+	char *setting;			/* num.partitions; "" if the variable is malformed or overridden */
 	const char *value;		/* in the environment */
 	bool is_bitnami;		/* the name begins with KAFKA_CFG_ */
 	bool is_taken;
@@ -19,7 +19,7 @@ struct variable {
 struct translation {
 	const struct kafka_variables_input *input;
 	struct kafka_variables *result;
-	struct variable *variables;
+	struct variable *variables;	/* sorted by name */
 	uint32_t variables_n;
 	bool is_bitnami;		/* some variable is */
 	struct conf *conf;		/* holds the text of the listeners */
