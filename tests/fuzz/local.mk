@@ -1,5 +1,5 @@
 # Fuzz targets: replayed with mutations in make check. With --enable-fuzz they also take --libfuzzer.
-FUZZ_MAIN = %D%/replay.c %D%/replay.h
+FUZZ_MAIN = %D%/driver/replay.c %D%/replay.h
 dist_noinst_SCRIPTS += %D%/run
 
 check_PROGRAMS += tests/fuzz/fuzz_batch tests/fuzz/fuzz_codec

@@ -8,7 +8,7 @@
  * the folder compiled in as CORPUS, below $srcdir. It runs in make check.
  * The second needs --enable-fuzz. libFuzzer starts from CORPUS and DIR, and adds new inputs to DIR.
  */
-#include "replay.h"
+#include "tests/fuzz/replay.h"
 
 #include <dirent.h>
 #include <stdio.h>
