@@ -8,6 +8,8 @@
 #include "base/vector.h"
 #include "meta/clock.h"
 
+#define DOWNLOAD_MS 86400000		/* longer than a restore is expected to run */
+
 struct meta_operations {
 	struct meta_operation **v;	/* few, and in no order */
 	uint32_t n;
@@ -24,9 +26,13 @@ const char *restore_state_name(const struct restore_operation *op)
 	return op->error.len > 0 ? "retrying" : "running";
 }
 
+/*
+ * An outage of all replicas lifts a topic's epoch to the clock's seconds. If that happens during a take-back, and
+ * overtakes the restored topic's epoch, the take-back fails. So restored topics begin well ahead of the clock.
+ */
 int32_t meta_restored_epoch(int32_t base_epoch, int64_t now_ms)
 {
-	return meta_lift_epoch(clamp(base_epoch, 0, INT32_MAX / 2), now_ms) + RESTORE_EPOCH_MARGIN;
+	return meta_lift_epoch(clamp(base_epoch, 0, INT32_MAX / 2), now_ms + DOWNLOAD_MS) + RESTORE_EPOCH_MARGIN;
 }
 
 bool restore_decode_operation(struct bytes message, struct restore_operation *ret)

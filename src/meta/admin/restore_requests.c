@@ -531,7 +531,7 @@ static int16_t exchange_topics(struct control *x, const struct restore_operation
 		return fail_take_back(x, *op, STR("the topic was deleted while it was being taken back"),
 				      STR("The same command now restores the deleted topic."), ret_message);
 	if (control_has_overtaken(x, present, restored))
-		return fail_take_back(x, *op, STR("the topic had too many leader elections during the download"),
+		return fail_take_back(x, *op, STR("the topic's leader epochs have overtaken the restored ones"),
 				      STR("The topic is unchanged. Run the same command again."), ret_message);
 	struct str obstacle = control_find_exchange_obstacle(x, restored);
 

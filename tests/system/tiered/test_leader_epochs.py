@@ -1,5 +1,7 @@
 """The leader epochs of a name that passes from topic to topic (docs/internals/leader-epochs.md)."""
 
+import time
+
 from harness.cluster import wait_for
 from harness.health import lose_only_copy
 from harness.kafka_schema import Connection
@@ -13,6 +15,8 @@ from harness.tiered.restores import (
     values,
     with_bad_record,
 )
+
+EPOCH_ORIGIN_S = 1_600_000_000
 
 
 def take_back(cluster, at, kept):
@@ -137,6 +141,13 @@ def test_a_position_survives_a_restart_of_all_brokers(tiered):
     lifted_epoch = leader_epoch(cluster)
     cluster.moldau(*BACK, "--at", right)
     assert lifted_epoch > 1000 and (epoch_end(cluster, 0), epoch_end(cluster, lifted_epoch)) == (2, 2)
+
+
+def test_an_outage_late_in_a_take_back_cannot_overtake_the_restored_epochs(tiered):
+    """The outage would lift the present topic's leader epoch to the clock's seconds."""
+    cluster, right, _ = with_bad_record(tiered)
+    cluster.moldau(*BACK, "--at", right)
+    assert leader_epoch(cluster) > time.time() - EPOCH_ORIGIN_S + 20 * 3600
 
 
 def test_a_consumer_that_began_after_a_loss_gets_the_records_that_a_restore_brings_back(tiered):
