@@ -77,6 +77,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 
 	convert_request(&wire_produce_request, 9, json);
 	convert_request(&wire_offset_fetch_request, 8, json);
+	convert_request(&wire_alter_client_quotas_request, 1, json);
 	json_decref(render_batches((struct bytes){ p, (int32_t)n }));
 	render_record((struct bytes){ p, (int32_t)n });
 	exposition_parse((const char *)p, n, &exposition);

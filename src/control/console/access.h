@@ -22,7 +22,7 @@ struct access {
 /* An action on the resources that a JSON message names. */
 struct access_rule {
 	const char *action;		/* "kafka-cluster:ReadData"; NULL: no rule */
-	const char *kind;		/* "topic" or "group"; NULL: the cluster */
+	const char *kind;		/* "topic", "group" or "transactional-id"; NULL: the cluster */
 	const char *path;		/* to the names, through objects and arrays: "topics.name" */
 };
 

@@ -52,6 +52,7 @@ struct call_type {
 #define CLUSTER(action) { "kafka-cluster:" action, NULL, NULL }
 #define TOPIC(action, path) { "kafka-cluster:" action, "topic", path }
 #define GROUP(action, path) { "kafka-cluster:" action, "group", path }
+#define DESCRIBE_TRANSACTIONAL_ID(path) "kafka-cluster:DescribeTransactionalId", "transactional-id", path
 #define READS(name, key, version) name, KAFKA_##key, version, READ_TIMEOUT_MS
 #define WRITES(name, key, version) name, KAFKA_##key, version, WRITE_TIMEOUT_MS
 #define READS_STORE(name, key) name, KAFKA_##key, 0, STORE_TIMEOUT_MS
@@ -59,6 +60,16 @@ struct call_type {
 	CLUSTER("AlterCluster"), CLUSTER("AlterClusterDynamicConfiguration"), TOPIC("CreateTopic", "name")
 #define NO_AUTO_CREATE "{\"allow_auto_topic_creation\":false}"
 #define TIMEOUT "{\"timeout_ms\":15000}"
+
+/* The browser's clock may be wrong, so the page computes a transaction's age from now_ms. */
+static json_t *render_transactions(const void *response, const json_t *call)
+{
+	json_t *output = wire_to_json(&wire_describe_transactions_response, 0, response);
+
+	(void)call;
+	json_object_set_new(output, "now_ms", json_integer(clock_os()->wall_ms(clock_os())));
+	return output;
+}
 
 static const struct call_type call_types[] = {
 	{ READS("Metadata", METADATA, 9), .shows = TOPIC("DescribeTopic", "topics.name"), .fixed = NO_AUTO_CREATE },
@@ -94,10 +105,13 @@ static const struct call_type call_types[] = {
 	{ WRITES("DeleteTopics", DELETE_TOPICS, 5),
 	  { TOPIC("DescribeTopic", "topic_names"), TOPIC("DeleteTopic", "topic_names") },
 	  .fixed = TIMEOUT },
+	{ WRITES("DeleteRecords", DELETE_RECORDS, 2), { TOPIC("DeleteTopic", "topics.name") }, .fixed = TIMEOUT },
 	{ WRITES("CreatePartitions", CREATE_PARTITIONS, 3), { TOPIC("AlterTopic", "topics.name") }, .fixed = TIMEOUT },
 	{ READS("DescribeConfigs", DESCRIBE_CONFIGS, 4),
 	  { TOPIC("DescribeTopicDynamicConfiguration", "resources.resource_name") },
 	  .fixed = NULL },
+	{ READS("ListTopicConfigs", DESCRIBE_CONFIGS, 4), { TOPIC("DescribeTopic", "resources.resource_name") },
+	  .shows = TOPIC("DescribeTopicDynamicConfiguration", "results.resource_name") },
 	{ READS("DescribeBrokerConfigs", DESCRIBE_CONFIGS, 4), { CLUSTER("DescribeClusterDynamicConfiguration") },
 	  .fixed = NULL },
 	{ READS("DescribeGroupConfigs", DESCRIBE_CONFIGS, 4),
@@ -129,6 +143,15 @@ static const struct call_type call_types[] = {
 	  { GROUP("AlterGroup", "group_id"), TOPIC("ReadData", "topics.name") },
 	  .fixed = "{\"generation_id_or_member_epoch\":-1,\"member_id\":\"\"}" },
 	{ WRITES("DeleteGroups", DELETE_GROUPS, 2), { GROUP("DeleteGroup", "groups_names") }, .fixed = NULL },
+	{ READS("ListTransactions", LIST_TRANSACTIONS, 0),
+	  .shows = { DESCRIBE_TRANSACTIONAL_ID("transaction_states.transactional_id") } },
+	{ READS("DescribeTransactions", DESCRIBE_TRANSACTIONS, 0),
+	  { { DESCRIBE_TRANSACTIONAL_ID("transactional_ids") } },
+	  .shows = TOPIC("DescribeTopic", "transaction_states.topics.topic"), .render = render_transactions },
+	{ READS("DescribeClientQuotas", DESCRIBE_CLIENT_QUOTAS, 1), { CLUSTER("DescribeClusterDynamicConfiguration") },
+	  .fixed = NULL },
+	{ WRITES("AlterClientQuotas", ALTER_CLIENT_QUOTAS, 1), { CLUSTER("AlterClusterDynamicConfiguration") },
+	  .fixed = NULL },
 	{ READS("DescribeUserScramCredentials", DESCRIBE_USER_SCRAM_CREDENTIALS, 0), { CLUSTER("DescribeCluster") },
 	  .fixed = NULL },
 	{ WRITES("AlterUserScramCredentials", ALTER_USER_SCRAM_CREDENTIALS, 0), { CLUSTER("AlterCluster") },

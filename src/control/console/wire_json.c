@@ -25,6 +25,8 @@ static json_t *value_to_json(const struct wire_field *field, int version, const 
 		return json_boolean(wire_number(field, value));
 	if (field->kind <= WIRE_INT64)
 		return json_integer(wire_number(field, value));
+	if (field->kind == WIRE_FLOAT64)
+		return json_real(*(const double *)value);
 	if (field->kind == WIRE_STRING)
 		return records_text_to_json(*(const struct str *)value);
 	if (field->kind == WIRE_BYTES)
@@ -94,6 +96,10 @@ static bool read_value(struct reader *reader, const struct wire_field *field, js
 		wire_set_number(field, value, number);
 		return (field->kind == WIRE_BOOL ? json_is_boolean(json) : json_is_integer(json)) &&
 		       wire_number(field, value) == number;
+	}
+	if (field->kind == WIRE_FLOAT64) {
+		*(double *)value = json_number_value(json);
+		return json_is_number(json);
 	}
 	if (field->kind == WIRE_STRING) {
 		*(struct str *)value = str_of(json_string_value(json));

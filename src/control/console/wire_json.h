@@ -2,7 +2,8 @@
  * wire_json.h - Kafka messages as JSON, with the field names of proto/kafka/.
  *
  * Bytes are hexadecimal strings. A structure whose error_code is not 0 also gets "error": { name, text }. Records in a
- * request are the list that records_from_json() takes. Records in a response, and uuids, are left out.
+ * request are the list that records_from_json() takes. Records in a response, uuids, and floating-point numbers that
+ * are not finite are left out.
  */
 #ifndef CONTROL_CONSOLE_WIRE_JSON_H
 #define CONTROL_CONSOLE_WIRE_JSON_H

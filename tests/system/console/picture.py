@@ -8,11 +8,14 @@ import time
 from confluent_kafka import Consumer, Producer
 
 from harness.browser import Browser
+from harness.cluster import wait_for
 from harness.control_plane import ControlPlane
 from harness.isolated import isolated
 from harness.manual import TOP
 
 TOPICS = ["orders", "payments", "clicks", "shipments"]
+BROKERS = {"InstanceType": "kafka.m5.large", "ClientSubnets": ["zone-a", "zone-b", "zone-c"],
+           "StorageInfo": {"EbsStorageInfo": {"VolumeSize": 20}}}
 SECONDS_OF_CHARTS = 20
 
 
@@ -31,10 +34,12 @@ def keep_busy(bootstrap, ended):
 @isolated
 def test_take_the_picture():
     with ControlPlane(dev=True) as plane, Browser(plane) as browser:
-        cluster, ended = plane.create("shop"), threading.Event()
+        cluster, ended = plane.create("shop", BrokerNodeGroupInfo=BROKERS), threading.Event()
         for topic in TOPICS:
             cluster.create_topic(topic, 6)
         threading.Thread(target=keep_busy, args=(cluster.bootstrap(), ended), daemon=True).start()
+        # A topic that is created while a broker is down gets no leaders on that broker.
+        wait_for("the group", lambda: "billing" in cluster.moldau("groups", "list"), 60)
         cluster.signal("broker-2", signal.SIGKILL)
         cluster.next_healing("broker-2")
         time.sleep(SECONDS_OF_CHARTS)

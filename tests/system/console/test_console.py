@@ -29,6 +29,21 @@ window.fetch = async (path, options) => {
   return response;
 };"""
 
+# The links of 0.9.0, each with the tabs that are selected when it is open.
+TABS_OF_LINKS = {
+    "": ["Overview", "Summary"], "/metrics": ["Overview", "Metrics"], "/balance": ["Overview", "Balance"],
+    "/activity": ["Overview", "Activity"], "/topics": ["Topics", "All topics"], "/schemas": ["Topics", "Schemas"],
+    "/groups": ["Consumer groups"], "/traffic": ["Traffic", "Load and clients"],
+    "/mirrors": ["Integrations", "Mirrors"], "/channels": ["Integrations", "Channels"],
+    "/access": ["Access", "Users and ACLs"], "/audit": ["Access", "Audit"], "/settings": ["Settings"],
+}
+
+
+def follow_the_links_of_an_earlier_release(browser):
+    for path, tabs in TABS_OF_LINKS.items():
+        browser.script("history.pushState(null, '', arguments[0]); m.redraw()", f"/clusters/shop{path}")
+        wait_for(f"the tabs {tabs}", lambda tabs=tabs: browser.texts("main nav [aria-current=true]") == tabs, 60)
+
 
 @isolated
 def test_a_warning_shows_in_the_api_the_command_and_the_console():
@@ -108,14 +123,16 @@ def test_the_life_of_a_cluster():
         browser.see("signal 9", ".timeline")
         browser.see("Serving", "[data-node=broker-2]")
         assert cluster.pid("broker-2") != killed
-        browser.see("Whole disk: ", "[data-node=broker-2] .volume")
+        browser.see("% of ", "[data-node=broker-2] .volume")
+        is_volume = browser.text("[data-node=broker-2] .volume").startswith("Volume: ")
+        browser.see("of 1,000 GiB" if is_volume else "The settings let each broker store up to 1,000 GiB.")
 
         def count_leaders():
             return sum(int(n) for n in browser.texts(".node.broker dl div:first-child dd") if n.isdigit())
 
         wait_for("a leader for each partition", lambda: f"\n{count_leaders()} partitions, " in browser.text("main"), 60)
 
-        browser.click("Settings")
+        follow_the_links_of_an_earlier_release(browser)
         browser.see("owner=<i>me</i>")
         browser.expect_deletion("shop")
         browser.click("Delete cluster")

@@ -113,6 +113,7 @@ def reset_a_group(browser):
     browser.click("Consumer groups")
     wait_for("the group's lag", lambda: [(row[0], row[-1]) for row in browser.rows()] == [(GROUP, "3")])
     browser.click(GROUP)
+    wait_for("the shares of the lag", lambda: browser.texts(".lag-share span") == ["33%", "67%"], 60)
     browser.click("Reset offsets")
     browser.fill(to="Shift by a number of records", at="-15")
     browser.see("0\t40\t25\t16", "dialog")
@@ -181,6 +182,8 @@ def mirror_a_topic(browser):
         browser.open("/clusters/_dev/topics/orders")
         browser.see("Mirror, read-only", ".heading")
         assert browser.texts(".heading button:disabled") == ["Produce record"]
+        browser.click("Empty")
+        browser.see("The mirror copy writes this topic.", "dialog")
         browser.open("/clusters/_dev/mirrors")
         browser.click("Promote")
         browser.see("warning\torders\tIt was written to at the source", "dialog")
@@ -203,6 +206,11 @@ def show_both_sizes(browser):
     browser.see("and 1.84 MB on disk", ".tiles")
     browser.open("/clusters/_dev/topics?q=tiered")
     wait_for("both sizes in the list", lambda: ["1.84 MB", "1.23 MB"] in [row[-2:] for row in browser.rows()], 60)
+    browser.click("tiered")
+    browser.click("Empty")
+    browser.submit("Empty topic", confirmation="tiered")
+    browser.see("Records\n0\n", ".tiles")
+    browser.see("Size in the tier\n0 B", ".tiles")
 
 
 def open_dev_console(browser):

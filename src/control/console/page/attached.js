@@ -1,22 +1,15 @@
 // The first page of an attached cluster: what its brokers say of themselves, and how the console reaches them.
 
 import { msk, session, url } from './api.js';
-import { brokerHref } from './brokers.js';
+import { brokersView } from './brokers.js';
 import { latestSample } from './charts.js';
-import { count, NONE, number, sum } from './format.js';
+import { count, number, sum } from './format.js';
 import { openDialog } from './forms.js';
 import { loadBrokers } from './kafka.js';
 import { loadTiles, problemsQuery, replicationTile, topologyCard } from './overview.js';
 import { navigate, query } from './state.js';
 import { topicsQuery } from './topics.js';
-import { badge, button, card, copyable, link, loaded, stateBadge, table, tiles } from './ui.js';
-
-/** @returns {Column<any>[]} */
-const brokerColumns = (cluster) => [
-  { title: 'Broker', cell: ({ broker_id: id }) => link(brokerHref(cluster, id), String(id)) },
-  { title: 'Address', cell: ({ host, port }) => m('span.mono', `${host}:${port}`), wide: true },
-  { title: 'Rack', cell: ({ rack }) => rack ?? NONE },
-];
+import { badge, button, card, copyable, stateBadge, tiles } from './ui.js';
 
 const openDetachDialog = ({ clusterName }) =>
   openDialog({
@@ -62,15 +55,7 @@ export function attachedView(cluster) {
       ['Topics', number(topics?.length), topics && count(sum(topics.map((topic) => topic.partitions)), 'partition')],
       replicationTile(all),
     ]),
-    card(
-      'Brokers',
-      loaded(brokers, (list) =>
-        table(
-          brokerColumns(cluster.clusterName),
-          [...list].sort((a, b) => a.broker_id - b.broker_id),
-        ),
-      ),
-    ),
+    brokersView(cluster),
     connectionCard(cluster),
   ];
 }

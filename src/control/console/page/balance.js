@@ -31,7 +31,7 @@ const brokerColumns = (cluster, brokers) => [
   { title: 'Broker', cell: ({ id }) => link(brokerHref(cluster.clusterName, id), `broker-${id}`) },
   loadColumn('Client traffic', brokers, 'clientBytesPerSecond', byteRate),
   loadColumn('Writes', brokers, 'writtenBytesPerSecond', byteRate),
-  loadColumn('Logs', brokers, 'logBytes', bytes),
+  loadColumn('Stored data', brokers, 'logBytes', bytes),
   { title: 'Disk', cell: describeDisk, numeric: true },
   { title: 'Leaders', cell: ({ leaders }) => number(leaders), numeric: true, optional: true },
   { title: 'Replicas', cell: ({ replicas }) => number(replicas), numeric: true, optional: true },

@@ -41,7 +41,7 @@ const CHARTS = [
   stageChart('Produce p99: syncs', ['leaderSyncP99', 'Leader'], ['followerSyncP99', 'Follower']),
   stageChart('Produce p99: sending', ['followerFetchP99', 'To followers'], ['responseP99', 'Response']),
   { title: 'Consumer lag of all groups', format: compact, least: 4, series: [['lag', 'Now']] },
-  { title: 'Disk used by logs', format: bytes, least: 1000, series: [['diskBytes', 'Now']] },
+  { title: 'Stored data, with all replicas', format: bytes, least: 1000, series: [['diskBytes', 'Now']] },
   { title: 'Compaction backlog', format: bytes, least: 1000, series: [['compactionBacklogBytes', 'Now']] },
   { title: 'Under-replicated partitions', format: compact, least: 4, series: [['underReplicated', 'Now']] },
 ];

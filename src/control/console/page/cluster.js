@@ -5,7 +5,7 @@ import { session } from './api.js';
 import { attachedView, healthBadge } from './attached.js';
 import { auditView } from './audit.js';
 import { balanceView } from './balance.js';
-import { brokerPage } from './brokers.js';
+import { brokerPage, brokersView } from './brokers.js';
 import { channelsView } from './channels.js';
 import { latestSample, metricsView } from './charts.js';
 import { trafficFindingsView, trafficView } from './clients.js';
@@ -13,41 +13,103 @@ import { clusterHref, clustersQuery } from './fleet.js';
 import { groupHref, groupPage, groupsView } from './groups.js';
 import { mirrorsView } from './mirrors.js';
 import { hasBrokers, overviewView, problemsQuery } from './overview.js';
+import { quotasView } from './quotas.js';
 import { schemaPage, schemasView } from './schemas.js';
 import { settingsView } from './settings.js';
 import { parameter } from './state.js';
 import { progressView, timelineView } from './timeline.js';
 import { topicPage, topicsView } from './topics.js';
-import { card, empty, heading, link, loaded, notice, stateBadge, tabs } from './ui.js';
+import { transactionsView } from './transactions.js';
+import { card, empty, heading, link, loaded, notice, stateBadge, subtabs, tabs } from './ui.js';
 import { usersView } from './users.js';
 
 const activityView = (cluster) =>
   card('Operations and healings', timelineView(cluster, { first: 20, opened: 3, extensible: true }));
 
+const named = (view) => (cluster) => view(cluster.clusterName);
+const summaryView = (cluster) => (cluster.attached ? attachedView : overviewView)(cluster);
+const accessView = (cluster) => [usersView(cluster), aclsView(cluster.clusterName)];
+
 /**
+ * The first row of tabs has the groups, and the second row the views of the current group. A view's URL contains only
+ * its `name`, so links survive a change of the groups.
+ *
  * `data` needs brokers; `managed` needs a cluster of the control plane; `own` is not for an attached one;
  * `sampled` needs its metrics.
+ * @type {{ title: string, views: ClusterView[] }[]}
  */
-const TABS = [
-  { name: '', title: 'Overview', view: (cluster) => (cluster.attached ? attachedView : overviewView)(cluster) },
-  { name: 'topics', title: 'Topics', view: (cluster) => topicsView(cluster.clusterName), data: true },
-  { name: 'groups', title: 'Consumer groups', view: (cluster) => groupsView(cluster.clusterName), data: true },
-  { name: 'traffic', title: 'Traffic', view: (cluster) => trafficView(cluster.clusterName), data: true },
-  { name: 'schemas', title: 'Schemas', view: (cluster) => schemasView(cluster.clusterName) },
-  { name: 'mirrors', title: 'Mirrors', view: (cluster) => mirrorsView(cluster.clusterName), data: true },
-  { name: 'channels', title: 'Channels', view: channelsView, own: true },
-  { name: 'metrics', title: 'Metrics', view: (cluster) => metricsView(cluster.clusterName), data: true, sampled: true },
+const GROUPS = [
   {
-    name: 'access',
-    title: 'Access',
-    view: (cluster) => [usersView(cluster), aclsView(cluster.clusterName)],
-    data: true,
+    title: 'Overview',
+    views: [
+      { name: '', title: 'Summary', view: summaryView },
+      { name: 'brokers', title: 'Brokers', view: brokersView },
+      { name: 'metrics', title: 'Metrics', view: named(metricsView), data: true, sampled: true },
+      { name: 'balance', title: 'Balance', view: balanceView, data: true, managed: true },
+      { name: 'activity', title: 'Activity', view: activityView, managed: true },
+    ],
   },
-  { name: 'balance', title: 'Balance', view: balanceView, data: true, managed: true },
-  { name: 'activity', title: 'Activity', view: activityView, managed: true },
-  { name: 'audit', title: 'Audit', view: auditView, managed: true },
-  { name: 'settings', title: 'Settings', view: settingsView, managed: true },
+  {
+    title: 'Topics',
+    views: [
+      { name: 'topics', title: 'All topics', view: named(topicsView), data: true },
+      { name: 'transactions', title: 'Transactions', view: named(transactionsView), data: true },
+      { name: 'schemas', title: 'Schemas', view: named(schemasView) },
+    ],
+  },
+  {
+    title: 'Consumer groups',
+    views: [{ name: 'groups', title: 'Consumer groups', view: named(groupsView), data: true }],
+  },
+  {
+    title: 'Traffic',
+    views: [
+      { name: 'traffic', title: 'Load and clients', view: named(trafficView), data: true },
+      { name: 'quotas', title: 'Quotas', view: named(quotasView), data: true },
+    ],
+  },
+  {
+    title: 'Integrations',
+    views: [
+      { name: 'mirrors', title: 'Mirrors', view: named(mirrorsView), data: true },
+      { name: 'channels', title: 'Channels', view: channelsView, own: true },
+    ],
+  },
+  {
+    title: 'Access',
+    views: [
+      { name: 'access', title: 'Users and ACLs', view: accessView, data: true },
+      { name: 'audit', title: 'Audit', view: auditView, managed: true },
+    ],
+  },
+  { title: 'Settings', views: [{ name: 'settings', title: 'Settings', view: settingsView, managed: true }] },
 ];
+
+/** The groups with only those views that the cluster has. */
+function offeredGroups(cluster, isSampled) {
+  const isOffered = (view) => {
+    if (view.managed && !cluster.clusterArn) return false;
+    if (view.own && cluster.attached) return false;
+    return isSampled || !view.sampled;
+  };
+  const groups = GROUPS.map(({ title, views }) => ({ title, views: views.filter(isOffered) }));
+  return groups.filter(({ views }) => views.length > 0);
+}
+
+function navigationView(cluster, groups, currentGroup, section) {
+  const href = ({ name }) => clusterHref(cluster) + (name && `/${name}`);
+  return [
+    tabs(
+      groups.map(({ title, views }) => [title, title, href(views[0])]),
+      currentGroup.title,
+    ),
+    currentGroup.views.length > 1 &&
+      subtabs(
+        currentGroup.views.map((view) => [view.name, view.title, href(view)]),
+        section,
+      ),
+  ];
+}
 
 export const notFoundPage = (what) => [
   heading([], 'Not found'),
@@ -108,16 +170,13 @@ function render(cluster, [section = '', name, topicTab]) {
   if (section === 'group') return groupPage(cluster.clusterName, crumbs, parameter('id'), isSampled);
   if (section === 'schema') return schemaPage(cluster.clusterName, crumbs);
   if (section === 'brokers' && /^\d+$/.test(name)) return brokerPage(cluster.clusterName, crumbs, name, topicTab);
-  const fitsKind = (tab) => (cluster.clusterArn || !tab.managed) && !(cluster.attached && tab.own);
-  const offered = TABS.filter((tab) => fitsKind(tab) && (isSampled || !tab.sampled));
-  const current = offered.find((tab) => tab.name === section);
+  const groups = offeredGroups(cluster, isSampled);
+  const group = groups.find(({ views }) => views.some((view) => view.name === section));
+  const current = group?.views.find((view) => view.name === section);
   if (!current) return notFoundPage('page');
   return [
     heading(above, cluster.title, cluster.attached ? healthBadge(cluster) : stateBadge(cluster.state)),
-    tabs(
-      offered.map((tab) => [tab.name, tab.title, clusterHref(cluster) + (tab.name && `/${tab.name}`)]),
-      section,
-    ),
+    navigationView(cluster, groups, group, section),
     problemsView(cluster),
     section === '' && hasBrokers(cluster) && trafficFindingsView(cluster.clusterName),
     cluster.moldauWarning && notice('bad', cluster.moldauWarning),

@@ -69,7 +69,7 @@ const COLUMNS = [
   { title: 'Brokers', cell: (c) => brokerCount(c) ?? NONE, sortBy: (c) => brokerCount(c) ?? 0, numeric: true },
   { title: 'Produced', cell: (c) => byteRate(latestSample(c.clusterName).bytesIn), numeric: true, optional: true },
   { title: 'Consumed', cell: (c) => byteRate(latestSample(c.clusterName).bytesOut), numeric: true, optional: true },
-  { title: 'Logs', cell: (c) => bytes(latestSample(c.clusterName).diskBytes), numeric: true, optional: true },
+  { title: 'Stored data', cell: (c) => bytes(latestSample(c.clusterName).diskBytes), numeric: true, optional: true },
   {
     title: 'Created',
     cell: (c) => (c.creationTime ? relativeTime(c.creationTime) : NONE),

@@ -111,6 +111,13 @@ export function dialogView() {
   );
 }
 
+/** The field in which the user types `name` into `values.confirmation`. */
+export const confirmationField = (values, name) =>
+  field(
+    ['Type ', m('code', name), ' to confirm'],
+    input(values, 'confirmation', { oncreate: ({ dom }) => dom.focus() }),
+  );
+
 /** Asks for the name to be typed before `remove` runs. `consequence` is a text, or a function that gives it. */
 export function confirmDeletion(kind, name, consequence, remove) {
   const values = { confirmation: '' };
@@ -120,7 +127,7 @@ export function confirmDeletion(kind, name, consequence, remove) {
     danger: true,
     body: () => [
       m('p', typeof consequence === 'function' ? consequence() : consequence),
-      field(['Type ', m('code', name), ' to confirm'], input(values, 'confirmation')),
+      confirmationField(values, name),
     ],
     ready: () => values.confirmation === name,
     submit: async () => {

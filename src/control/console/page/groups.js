@@ -236,9 +236,15 @@ const TASK_COLUMNS = [
   { title: 'Standby tasks', cell: (member) => m('span.mono', member.standbyTasks.join(' ') || NONE) },
 ];
 
+/** The bar has no track, because a full track would look like finished work. */
+function lagShareView(lag, total) {
+  if (!(lag > 0 && total > 0)) return null;
+  const percent = (100 * lag) / total;
+  const text = percent < 1 ? '< 1%' : `${Math.round(percent)}%`;
+  return m('.lag-share', m('span', text), m('div', m('.bar', { style: { width: `${percent}%` } })));
+}
+
 function groupContent(cluster, group, isSampled) {
-  const longest = group.partitions.reduce((max, p) => Math.max(max, p.lag || 0), 1);
-  const lagBar = (p) => m('.meter', m('div', { style: { width: `${(100 * (p.lag || 0)) / longest}%` } }));
   const partitions = [...group.partitions].sort((a, b) => a.topic.localeCompare(b.topic) || a.partition - b.partition);
   return [
     tiles([
@@ -260,7 +266,7 @@ function groupContent(cluster, group, isSampled) {
             { title: 'End offset', cell: (p) => number(p.end), numeric: true, optional: true },
             { title: 'Lag', cell: (p) => number(p.lag), sortBy: (p) => p.lag || 0, numeric: true },
             ...(group.health && !isShareGroup(group) ? statusColumns(group.health) : []),
-            { title: '', cell: lagBar, wide: true, optional: true },
+            { title: 'Share of the lag', cell: (p) => lagShareView(p.lag, group.lag), wide: true, optional: true },
           ],
           partitions,
         ),

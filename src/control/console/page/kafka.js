@@ -7,6 +7,8 @@ export const LATEST = -1;
 export const EARLIEST = -2;
 const RETRY_PAUSE_MS = 250;
 const WRITE_RETRY_MS = 30000;
+const BATCH_BYTES = 100000; // the gateway takes 256 KiB in one request
+const READ_COMMITTED = 1;
 const MAY_BE_STORED = ['REQUEST_TIMED_OUT', 'NOT_ENOUGH_REPLICAS_AFTER_APPEND'];
 
 function findError(value) {
@@ -57,6 +59,24 @@ export function groupBy(items, keyOf) {
   const groups = new Map();
   for (const item of items) (groups.get(keyOf(item)) ?? groups.set(keyOf(item), []).get(keyOf(item))).push(item);
   return groups;
+}
+
+/** Splits items so that each part fits into one request, which contains no more of an item than its JSON. */
+export function inBatches(items) {
+  const encoder = new TextEncoder();
+  /** @type {any[][]} */
+  const batches = [];
+  let size = Infinity;
+  for (const item of items) {
+    const itemSize = encoder.encode(JSON.stringify(item)).length + 1;
+    if (size + itemSize > BATCH_BYTES) {
+      batches.push([]);
+      size = 0;
+    }
+    batches[batches.length - 1].push(item);
+    size += itemSize;
+  }
+  return batches;
 }
 
 export const byName = (nameOf) => (a, b) => Number(nameOf(a) > nameOf(b)) - Number(nameOf(a) < nameOf(b));
@@ -144,7 +164,7 @@ export async function loadTopicSizes(cluster) {
   return new Map([...groupBy(entries, ({ name }) => name)].map(([name, brokers]) => [name, total(brokers)]));
 }
 
-/** By partition: the bytes of the largest replica on disk, and those in the tier if it has one. */
+/** By partition: the bytes on disk of the largest replica and of all replicas, and those in the tier, if any. */
 export async function loadPartitionSizes(cluster, topic, partitions) {
   const sizes = new Map();
   for (const { results } of await callEachBroker(cluster, 'DescribeLogDirs', { topics: [{ topic, partitions }] })) {
@@ -152,6 +172,7 @@ export async function loadPartitionSizes(cluster, topic, partitions) {
       const other = sizes.get(replica.partition_index);
       sizes.set(replica.partition_index, {
         disk: Math.max(replica.partition_size, other?.disk ?? 0),
+        allReplicas: replica.partition_size + (other?.allReplicas ?? 0),
         tier: replica.tier_bytes >= 0 ? Math.max(replica.tier_bytes, other?.tier ?? 0) : other?.tier,
       });
     }
@@ -162,10 +183,11 @@ export async function loadPartitionSizes(cluster, topic, partitions) {
 /** The partitions of those topics that exist. */
 export async function loadPartitions(cluster, names) {
   const { topics } = await send(cluster, 'Metadata', { topics: names.map((name) => ({ name })) });
-  return topics.flatMap(({ name, partitions }) =>
+  return topics.flatMap(({ name, is_internal: internal, partitions }) =>
     partitions
       .map((entry) => ({
         topic: name,
+        internal,
         partition: entry.partition_index,
         leader: entry.leader_id,
         replicas: entry.replica_nodes,
@@ -182,32 +204,44 @@ export const byLeader = (partitions) => [
   ),
 ];
 
-const byTopic = (partitions, render) =>
+export const byTopic = (partitions, render) =>
   [...groupBy(partitions, ({ topic }) => topic)].map(([name, own]) => ({ name, partitions: own.map(render) }));
 
 /** Offsets by partitionKey(). A partition whose leader does not give one is left out; -1: no such record. */
-export async function listOffsets(cluster, partitions, timestamp) {
+export async function listOffsets(cluster, partitions, timestamp, isolationLevel = 0) {
   const offsets = new Map();
+  const askLeader = async (leader, batch) => {
+    const topics = byTopic(batch, ({ partition }) => ({ partition_index: partition, timestamp }));
+    const message = { topics, isolation_level: isolationLevel };
+    const response = await send(cluster, 'ListOffsets', message, leader).catch(() => ({ topics: [] }));
+    for (const { name: topic, partitions: results } of response.topics) {
+      for (const { partition_index: partition, offset, error } of results) {
+        if (!error) offsets.set(partitionKey({ topic, partition }), offset);
+      }
+    }
+  };
   await Promise.all(
     byLeader(partitions).map(async ([leader, own]) => {
-      const topics = byTopic(own, ({ partition }) => ({ partition_index: partition, timestamp }));
-      const response = await send(cluster, 'ListOffsets', { topics }, leader).catch(() => ({ topics: [] }));
-      for (const { name: topic, partitions: results } of response.topics) {
-        for (const { partition_index: partition, offset, error } of results) {
-          if (!error) offsets.set(partitionKey({ topic, partition }), offset);
-        }
-      }
+      for (const batch of inBatches(own)) await askLeader(leader, batch);
     }),
   );
   return offsets;
 }
 
-/** The partitions of a topic, with `start` and `end` where those are known. */
-export async function loadTopic(cluster, name) {
-  const partitions = await loadPartitions(cluster, [name]);
+/** For each partition, the offset at which its oldest open transaction begins, or else its end. */
+export const listStableOffsets = (cluster, partitions) => listOffsets(cluster, partitions, LATEST, READ_COMMITTED);
+
+/** The partitions of the topics, with `start` and `end` where those are known. */
+export async function loadOffsetRanges(cluster, names) {
+  const partitions = await loadPartitions(cluster, names);
   const [starts, ends] = await Promise.all([EARLIEST, LATEST].map((time) => listOffsets(cluster, partitions, time)));
   return partitions.map((p) => ({ ...p, start: starts.get(partitionKey(p)), end: ends.get(partitionKey(p)) }));
 }
+
+export const loadTopic = (cluster, name) => loadOffsetRanges(cluster, [name]);
+
+/** NaN if the offsets of a partition are not known. Compacted records and transaction markers count too. */
+export const countRecords = (partitions) => sum(partitions.map((p) => Math.max(0, p.end - p.start)));
 
 /** Murmur2, as Java's default partitioner applies it to a key. */
 export function partitionForKey(key, partitions) {

@@ -1,11 +1,12 @@
 // The first page of a cluster: its load, its nodes by zone, and how to connect.
 
-import { msk, mskList, session, url } from './api.js';
+import { msk, session, url } from './api.js';
 import { describeBackup } from './backups.js';
 import { brokerHref } from './brokers.js';
 import { latestSample } from './charts.js';
 import { byteRate, bytes, compact, count, number, sum } from './format.js';
-import { call, groupBy, loadBrokers, loadProblems } from './kafka.js';
+import { groupBy, loadProblems } from './kafka.js';
+import { diskNote, diskView, nodesQuery } from './nodes.js';
 import { KEYSTORE_SETTINGS, LISTENERS, securityValues } from './security.js';
 import { local, query } from './state.js';
 import { timelineView } from './timeline.js';
@@ -26,61 +27,10 @@ import {
 } from './ui.js';
 import { openCountDialog, openRebootDialog } from './updates.js';
 
-async function loadManagedNodes(cluster) {
-  const path = url`/v1/clusters/${cluster.clusterArn}/nodes?moldauView=operator`;
-  return (await mskList(path, 'nodeInfoList')).map((node) => ({
-    ...node.moldau,
-    brokerId: node.brokerNodeInfo?.brokerId,
-    address: (node.brokerNodeInfo ?? node.zookeeperNodeInfo).endpoints[0],
-  }));
-}
-
-async function loadDevNodes(cluster) {
-  const alive = await loadBrokers(cluster.clusterName);
-  return (session.user?.devBrokers ?? '').split(',').map((address, i) => {
-    const broker = alive.find(({ broker_id: id }) => id === i + 1);
-    return {
-      name: `broker-${i + 1}`,
-      brokerId: i + 1,
-      address,
-      zone: broker?.rack ?? 'This machine',
-      state: broker ? 'SERVING' : 'STOPPED',
-    };
-  });
-}
-
-async function loadAttachedNodes(cluster) {
-  const { brokers } = await call(cluster.clusterName, 'DescribeAllBrokers', {});
-  return brokers
-    .sort((a, b) => a.broker_id - b.broker_id)
-    .map(({ broker_id: id, host, port, rack, is_fenced: isDown }) => ({
-      name: `broker-${id}`,
-      brokerId: id,
-      address: `${host}:${port}`,
-      zone: rack ?? 'No zone',
-      state: isDown ? 'STOPPED' : 'SERVING',
-    }));
-}
-
-function loadNodes(cluster) {
-  if (cluster.attached) return loadAttachedNodes(cluster);
-  return cluster.clusterArn ? loadManagedNodes(cluster) : loadDevNodes(cluster);
-}
-
 /** Of a cluster that the control plane does not manage. */
 export const problemsQuery = (name) => query(['problems', name], () => loadProblems(name), 5000);
 
 const isChangeable = (cluster) => cluster.state === 'ACTIVE' && !cluster.serverless;
-
-const VOLUME_WARNING = 0.85; // as brokers judge it
-
-// Other files may share the disk, so this is not the size of the logs.
-const volumeView = (used, size) =>
-  m(
-    'label.volume',
-    m('meter', { max: size, high: size * VOLUME_WARNING, optimum: 0, value: used }),
-    `Whole disk: ${Math.round((100 * used) / size)}% of ${bytes(size)}`,
-  );
 
 function nodeView(cluster, node, sample) {
   const isBroker = node.brokerId !== undefined;
@@ -104,19 +54,19 @@ function nodeView(cluster, node, sample) {
         'dl',
         figure('Leaders', number(load.leaders)),
         figure('Replicas', number(load.replicas)),
-        figure('Logs', bytes(load.diskBytes)),
+        figure('Stored', bytes(load.diskBytes)),
         figure('In', byteRate(load.bytesIn)),
       ),
-    load.volumeBytes > 0 && volumeView(load.volumeUsedBytes, load.volumeBytes),
+    diskView(cluster, load),
   );
 }
 
 export function topologyCard(cluster, sample) {
-  const nodes = query(['nodes', cluster.clusterName], () => loadNodes(cluster), 700);
+  const nodes = nodesQuery(cluster);
   const serving = nodes.data?.filter(({ state }) => state === 'SERVING').length;
   return card(
     'Nodes',
-    loaded(nodes, (all) =>
+    loaded(nodes, (all) => [
       m(
         '.zones',
         [...groupBy(all, ({ zone }) => zone)].map(([zone, own]) =>
@@ -127,7 +77,8 @@ export function topologyCard(cluster, sample) {
           ),
         ),
       ),
-    ),
+      diskNote(cluster, sample),
+    ]),
     [
       nodes.data && m('span.muted', `${serving} of ${nodes.data.length} serving`),
       isChangeable(cluster) && button('Scale', () => openCountDialog(cluster), { class: 'small' }),
@@ -218,7 +169,7 @@ export function loadTiles(cluster, sample) {
     ['Produced', byteRate(sample.bytesIn), `${compact(sample.recordsIn)} records/s`],
     ['Consumed', byteRate(sample.bytesOut), `lag of ${compact(sample.lag)} records`],
     ['Topics', number(topics?.length), all && describePartitions(all)],
-    ['Logs', bytes(sample.diskBytes), 'with all replicas'],
+    ['Stored data', bytes(sample.diskBytes), 'with all replicas'],
     replicationTile(all),
   ]);
 }

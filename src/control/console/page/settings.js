@@ -115,7 +115,7 @@ export function settingsView(cluster) {
       changeable('Broker type', group.instanceType, openTypeDialog),
       changeable(
         'Storage',
-        `${number(group.storageInfo.ebsStorageInfo.volumeSize)} GiB for each broker`,
+        `Up to ${number(group.storageInfo.ebsStorageInfo.volumeSize)} GiB for each broker`,
         openStorageDialog,
       ),
       !cluster.serverless && autoScalingRow(cluster),

@@ -3,11 +3,13 @@
 import { url } from './api.js';
 import { topicChartsView } from './charts.js';
 import { topicRates } from './clients.js';
-import { byteRate, bytes, count, duration, NONE, number, parsePairs, sum } from './format.js';
+import { openEmptyDialog } from './empty-topic.js';
+import { byteRate, bytes, count, NONE, number, parsePairs, sum } from './format.js';
 import { checkbox, confirmDeletion, field, input, numberInput, openDialog, select, textarea } from './forms.js';
 import { consumersView } from './groups.js';
 import {
   call,
+  countRecords,
   countUnderReplicated,
   loadBalancingCopies,
   loadBrokers,
@@ -21,6 +23,15 @@ import { openMoveDialog, targetsQuery } from './moves.js';
 import { openProduceDialog } from './produce.js';
 import { recordsView, reloadRecords } from './records.js';
 import { backupOf, deletedTopicsCard, describeDeletion, restorePointsView, restoresCard } from './restores.js';
+import {
+  describeRecordCount,
+  describeRetention,
+  detailColumns,
+  explainValue,
+  loadTopicDetails,
+  retentionNote,
+  retentionOf,
+} from './retention.js';
 import { local, navigate, query } from './state.js';
 import {
   badge,
@@ -31,8 +42,12 @@ import {
   link,
   loaded,
   matchesSearch,
+  notice,
   pagedTable,
+  pageOf,
   searchBox,
+  sortedColumn,
+  sortRows,
   table,
   tabs,
   tiles,
@@ -41,7 +56,7 @@ import {
 const SOURCE_TOPIC = 1;
 const OPERATION_SET = 0;
 const OPERATION_DELETE = 1;
-const NEVER = '9223372036854775807';
+const MANY_TOPICS = 200;
 const RETENTIONS = [
   ['', 'Cluster default'],
   ['3600000', '1 hour'],
@@ -135,18 +150,22 @@ function tierColumns(sizes, keyOf) {
 /** @returns {Column<any>} */
 function rateColumn(title, rates, member) {
   const rateOf = ({ name }) => rates && Math.round(rates.get(name)?.[member] ?? 0);
-  return { title, cell: (topic) => byteRate(rateOf(topic)), sortBy: (topic) => rateOf(topic) ?? 0, numeric: true };
+  return {
+    title,
+    cell: (topic) => byteRate(rateOf(topic)),
+    sortBy: (topic) => rateOf(topic) ?? 0,
+    numeric: true,
+    optional: true,
+  };
 }
 
-function listView(cluster) {
-  const options = local('topics', () => ({ internal: false }));
+/** @returns {Column<any>[]} */
+function listColumns(cluster, details) {
   // Sizes cost the brokers more than the list does, so they come after it.
-  const sizes = topicsQuery(cluster).data && query(['sizes', cluster], () => loadTopicSizes(cluster), 15000).data;
-  const rates = topicsQuery(cluster).data && topicRates(cluster);
+  const sizes = query(['sizes', cluster], () => loadTopicSizes(cluster), 15000).data;
+  const rates = topicRates(cluster);
   const mirrored = mirroredTopics(cluster);
-  const create = button([icon('plus'), 'Create topic'], () => openCreateDialog(cluster), { class: 'primary' });
-  /** @type {Column<any>[]} */
-  const columns = [
+  return [
     {
       title: 'Topic',
       cell: ({ name }) => [link(topicHref(cluster, name), name), ' ', readOnlyChip(mirrored.get(name))],
@@ -162,22 +181,45 @@ function listView(cluster) {
     { title: 'Replication factor', cell: (t) => t.replicas, sortBy: (t) => t.replicas, numeric: true, optional: true },
     rateColumn('In', rates, 'bytes_in'),
     rateColumn('Out', rates, 'bytes_out'),
+    ...detailColumns(details),
     {
       title: 'Size on disk',
+      note: 'all replicas',
       cell: (t) => bytes(sizes?.get(t.name)?.disk),
       sortBy: (t) => sizes?.get(t.name)?.disk ?? 0,
       numeric: true,
     },
     ...tierColumns(sizes, (t) => t.name),
   ];
+}
+
+/** The details take requests for every partition, so only the shown topics get them, unless they decide the order. */
+function topicsTable(cluster, topics) {
+  const isSortedByDetail = detailColumns().some(({ title }) => title === sortedColumn());
+  const wanted = isSortedByDetail ? topics : pageOf(sortRows(listColumns(cluster), topics));
+  const names = wanted.map(({ name }) => name).sort();
+  const load = () => loadTopicDetails(cluster, names);
+  const details = query(['topic details', cluster, names], load, names.length > MANY_TOPICS ? 30000 : 5000);
+  // When the rates reorder the list, the rows that stay on the page keep their details until the new ones are there.
+  const shown = local('topic details', () => ({ details: new Map() }));
+  shown.details = details.data ?? shown.details;
+  return [
+    details.error && notice('bad', details.error.message),
+    m('.dense', pagedTable(listColumns(cluster, shown.details), topics)),
+  ];
+}
+
+function listView(cluster) {
+  const options = local('topics', () => ({ internal: false }));
+  const create = button([icon('plus'), 'Create topic'], () => openCreateDialog(cluster), { class: 'primary' });
   return m(
     'section.card',
     m('.toolbar', searchBox('Search topics'), checkbox(options, 'internal', 'Internal topics'), m('.actions', create)),
     loaded(topicsQuery(cluster), (all) => {
       const topics = all.filter((topic) => options.internal || !topic.internal);
       return topics.length > 0
-        ? pagedTable(
-            columns,
+        ? topicsTable(
+            cluster,
             topics.filter(({ name }) => matchesSearch(name)),
           )
         : empty('topic', 'No topics yet', 'Create one here, or with any Kafka client.');
@@ -233,6 +275,7 @@ function partitionsView(cluster, topic, partitions, sizes) {
     { title: 'End offset', cell: (p) => number(p.end), sortBy: (p) => p.end, numeric: true },
     {
       title: hasTier(sizes) ? 'Size on disk' : 'Size',
+      note: 'one replica',
       cell: (p) => bytes(sizes?.get(p.partition)?.disk),
       sortBy: (p) => sizes?.get(p.partition)?.disk,
       numeric: true,
@@ -266,13 +309,6 @@ function partitionsView(cluster, topic, partitions, sizes) {
     ),
     pagedTable(columns, partitions),
   );
-}
-
-/** "604800000" of retention.ms as "7 d". */
-export function explainValue({ name, value }) {
-  if (value === NEVER || (value === '-1' && name.startsWith('retention.'))) return 'unlimited';
-  if (!(Number(value) >= 1000)) return '';
-  return name.endsWith('.ms') ? duration(Number(value)) : name.endsWith('.bytes') ? bytes(Number(value)) : '';
 }
 
 function openSettingDialog(cluster, topic, setting) {
@@ -357,6 +393,13 @@ function confirmTopicDeletion(cluster, topic) {
   });
 }
 
+function confirmEmptying(cluster, topic) {
+  openEmptyDialog(cluster, topic, () => ({
+    retention: retentionOf(settingsQuery(cluster, topic).data),
+    mirror: mirroredTopics(cluster).get(topic),
+  }));
+}
+
 function topicContent(cluster, topic, tab, partitions, isSampled) {
   const load = () =>
     loadPartitionSizes(
@@ -366,9 +409,7 @@ function topicContent(cluster, topic, tab, partitions, isSampled) {
     );
   const sizes = query(['partition sizes', cluster, topic], load).data;
   const total = (place) => bytes(sizes && sum([...sizes.values()].map((size) => size[place] ?? 0)));
-  const setting = (name) => settingsQuery(cluster, topic).data?.find((entry) => entry.name === name);
-  const retention = setting('retention.ms');
-  const cleanup = setting('cleanup.policy')?.value;
+  const retention = retentionOf(settingsQuery(cluster, topic).data);
   const href = topicHref(cluster, topic);
   const views = [
     { name: '', title: 'Records', view: () => recordsView(cluster, topic, partitions) },
@@ -381,15 +422,19 @@ function topicContent(cluster, topic, tab, partitions, isSampled) {
   const current = views.find(({ name }) => name === tab) ?? views[0];
   return [
     tiles([
-      ['Records', number(sum(partitions.map((p) => p.end - p.start))), 'between start and end offsets'],
+      ['Records', describeRecordCount(countRecords(partitions), retention), 'between start and end offsets'],
       hasTier(sizes)
-        ? ['Size in the tier', total('tier'), `and ${total('disk')} on disk, without replication`]
-        : ['Size', total('disk'), 'without replication'],
+        ? ['Size in the tier', total('tier'), `and ${total('allReplicas')} on disk, with all replicas`]
+        : [
+            'Size on disk',
+            total('allReplicas'),
+            `with all replicas${partitions[0].replicas.length > 1 ? `; one copy is ${total('disk')}` : ''}`,
+          ],
       ['Partitions', number(partitions.length), `${count(partitions[0].replicas.length, 'replica')} each`],
       [
         'Retention',
-        cleanup === 'compact' ? 'by key' : retention ? explainValue(retention) || `${retention.value} ms` : NONE,
-        cleanup && `cleanup policy: ${cleanup}`,
+        describeRetention(retention),
+        retention && [retentionNote(retention), `cleanup policy: ${retention.cleanup}`].map((line) => m('div', line)),
       ],
     ]),
     tabs(
@@ -415,6 +460,7 @@ export function topicPage(cluster, crumbs, topic, tab, isSampled) {
         readOnlyChip(mirror),
       ],
       all.length > 0 && [
+        button('Empty', () => confirmEmptying(cluster, topic), { class: 'danger' }),
         button('Delete', () => confirmTopicDeletion(cluster, topic), { class: 'danger' }),
         button([icon('plus'), 'Produce record'], () => openProduceDialog(cluster, topic, all, reloadRecords), {
           class: 'primary',

@@ -88,8 +88,21 @@ interface Cluster {
   attached?: { bootstrapServers: string; securityProtocol: string; saslMechanism?: string };
 }
 
+/** A view below /clusters/NAME; see cluster.js. */
+interface ClusterView {
+  name: string;
+  title: string;
+  view: (cluster: Cluster) => unknown;
+  data?: boolean;
+  managed?: boolean;
+  own?: boolean;
+  sampled?: boolean;
+}
+
 interface Column<Row> {
   title: string;
+  /** A second line of the header, which says what the figures include. */
+  note?: string;
   cell: (row: Row) => unknown;
   numeric?: boolean;
   wide?: boolean;

@@ -100,6 +100,13 @@ export const tabs = (rows, current) =>
     rows.map(([name, title, href]) => link(href, title, { 'aria-current': String(name === current) })),
   );
 
+/** The second row of tabs, for the views of one group. */
+export const subtabs = (rows, current) =>
+  m(
+    'nav.subtabs',
+    rows.map(([name, title, href]) => link(href, title, { 'aria-current': String(name === current) })),
+  );
+
 export const segments = (options, current, choose) =>
   m(
     '.segments',
@@ -192,6 +199,7 @@ function columnHeader(column) {
     'th',
     { scope: 'col', class: columnClass(column), 'aria-sort': order },
     column.sortBy ? m('button', { type: 'button', onclick }, column.title) : column.title,
+    column.note && m('.column-note', column.note),
   );
 }
 
@@ -224,8 +232,11 @@ const currentPage = (rows) =>
 /** The rows of the page that the URL names. */
 export const pageOf = (rows) => rows.slice((currentPage(rows) - 1) * PAGE_ROWS, currentPage(rows) * PAGE_ROWS);
 
+/** The title of the column by which the URL sorts. */
+export const sortedColumn = () => parameter('sort').replace(/^-/, '');
+
 export function sortRows(columns, rows) {
-  const sortBy = columns.find((column) => column.title === parameter('sort').replace(/^-/, ''))?.sortBy;
+  const sortBy = columns.find((column) => column.title === sortedColumn())?.sortBy;
   const sign = parameter('sort').startsWith('-') ? -1 : 1;
   return sortBy
     ? [...rows].sort((a, b) => sign * (Number(sortBy(a) > sortBy(b)) - Number(sortBy(a) < sortBy(b))))
