@@ -70,7 +70,8 @@ struct node_process {			/* as the launcher reports it */
 	bool is_unplaced;		/* it has a volume, and the platform finds no machine for it */
 	bool is_stranded;		/* that volume is bound to a machine that does not take it */
 	bool is_machine_deleted;	/* that machine is known not to exist any more */
-	bool has_local_volume;		/* a guess if machines are hidden; only for warnings, and to save a search */
+	bool has_local_volume;		/* a guess if machines are hidden */
+	bool is_unmounted;		/* it has a machine, where its local volume is not known to be mounted */
 	bool are_machines_hidden;	/* the platform refuses to say what has become of a machine */
 	const char *stop_obstacle;	/* NULL, or why no stop can be planned now: a sentence after its name */
 	char restart[128];		/* "", or how a container of its present pod has ended */

@@ -19,6 +19,7 @@ struct kubernetes_launcher {
 	char identity[160], values_digest[MANIFEST_DIGEST_BYTES];
 	struct store_watch *store;	/* kept by machines/store_pods.c; may be NULL */
 	uint64_t store_place_ms;	/* since when the store's placeholder has not run on its bound claim, or 0 */
+	uint64_t store_pinned_ms;	/* since when it has run beside an unmounted node, or 0 */
 	struct loop *loop;
 	struct loop_timer publish_timer, afresh_timer;
 	bool is_afresh_used;
@@ -64,12 +65,14 @@ struct kubernetes_node {
 	/* moves.c */
 	bool has_just_moved;		/* to a reserved claim, for which no pod was seen yet */
 	uint64_t unplaced_ms;		/* since when the first pod on that claim has found no machine, or 0 */
+	char unmounted_uid[KUBE_UID_BYTES];	/* of the pod that could not mount the claim that the node has left */
 
 	/* placeholder.c */
 	bool wants_place;		/* it was asked for since the last maintenance */
 	bool wants_room;		/* the same for room apart from its peers */
 	bool has_found_room;		/* in the present search */
 	uint64_t unusable_place_ms;	/* since when the placeholder has not run on its bound claim, or 0 */
+	uint64_t pinned_ms;		/* since when it has run beside the node's unmounted pod, or 0 */
 
 	struct kafka_client *client;	/* asks for used_bytes; may be NULL */
 	uint64_t used_bytes, measure_due_ms;
@@ -107,6 +110,9 @@ enum budget_plan kubernetes_plan_budget_for_store(struct launcher *l, const stru
 /* machines/store_placeholder.c */
 /* OK once a pod like those of this StatefulSet runs on a new volume. With `avoided`: once it could elsewhere. */
 int kubernetes_find_store_place(struct kubernetes_launcher *k, const json_t *store, const json_t *avoided, char *why);
+/* LOST-7: OK once such a pod has run for long enough on a new volume of this machine. */
+int kubernetes_test_store_machine(struct kubernetes_launcher *k, const struct control *control, const json_t *store,
+				  const char *machine, char *why);
 void kubernetes_release_store_place(struct kubernetes_launcher *k);
 
 /* eviction.c */
@@ -171,6 +177,8 @@ int kubernetes_run_placeholder(struct kube_objects *objects, json_t *manifest, b
 int kubernetes_remove_placeholder(struct kube_objects *objects, const char *name, char *why);
 /* Whether a placeholder has waited for too long on this bound claim. The caller clears *since_ms when it runs. */
 bool kubernetes_is_place_unusable(uint64_t *since_ms, const json_t *claim);
+/* LOST-7. result is that of running a pinned placeholder, and stays OK only once that has run for long enough. */
+int kubernetes_confirm_unmounted(const struct control *control, uint64_t *since_ms, int result, char *why);
 bool kubernetes_has_room_apart(struct launcher *l, struct node *node, uint64_t peers);
 int kubernetes_reserve_place(struct launcher *l, struct node *node, uint64_t peers, char *why);
 /* Before a start. OK once no placeholder has the node's current claim. */

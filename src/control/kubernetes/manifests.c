@@ -241,7 +241,7 @@ json_t *manifest_placeholder(const struct kubernetes_options *options, const str
 
 /* As another component, its pod is not the store's to count, but keeps away from the store's pods as they do. */
 json_t *manifest_store_placeholder(const struct kubernetes_options *options, const char *name, const json_t *store,
-				   const json_t *avoided)
+				   const json_t *avoided, const char *machine)
 {
 	json_t *template = json_deep_copy(record_get(store, "spec.template"));
 	json_t *labels = record_get(template, "metadata.labels");
@@ -253,6 +253,8 @@ json_t *manifest_store_placeholder(const struct kubernetes_options *options, con
 	pod_template_make_idle(record_get(template, "spec"));
 	if (avoided)
 		pod_template_make_dry_run(avoided, record_get(template, "spec"));
+	if (machine)
+		pod_template_pin_placeholder(machine, record_get(template, "spec"));
 	json_array_append_new(record_get(template, "spec.volumes"),
 			      json_pack("{s:s, s:{s:s}}", "name", "data", "persistentVolumeClaim", "claimName", name));
 	json_t *spec = json_pack("{s:i, s:s, s:s, s:{s:s}, s:{s:{s:s, s:s}}, s:o}", "replicas", 1, "serviceName", name,

@@ -47,15 +47,18 @@ json_t *manifest_hostname(const struct balancer_options *balancer, const struct 
 json_t *manifest_stateful_set(const struct kubernetes_options *options, const struct node *node);
 /* The existing StatefulSet with a replica and the node's current claim, but with its own image and arguments. */
 json_t *manifest_kept_stateful_set(const json_t *existing, const struct node *node);
-/* From the node's existing StatefulSet. peers and machines are arrays of the names that its pod must avoid. */
+/*
+ * From the node's existing StatefulSet. peers and machines are arrays of the names that its pod must avoid. The
+ * placeholder of an unmounted node is pinned to that node's machine instead.
+ */
 json_t *manifest_placeholder(const struct kubernetes_options *options, const struct node *node, int64_t volume,
 			     const json_t *existing, const json_t *peers, const json_t *machines);
 /*
  * From the chart's StatefulSet of the state store: a placeholder and its claim, which both have this name. With
- * `avoided`, an array of the names of machines, the placeholder is a dry run.
+ * `avoided`, an array of the names of machines, the placeholder is a dry run. With `machine`, it is pinned there.
  */
 json_t *manifest_store_placeholder(const struct kubernetes_options *options, const char *name, const json_t *store,
-				   const json_t *avoided);
+				   const json_t *avoided, const char *machine);
 json_t *manifest_store_claim(const struct kubernetes_options *options, const char *name, const json_t *store);
 json_t *manifest_service(const struct kubernetes_options *options, const struct node *node, enum service_kind kind);
 json_t *manifest_claim(const struct kubernetes_options *options, const struct node *node, int64_t volume);

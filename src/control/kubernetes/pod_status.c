@@ -160,6 +160,32 @@ bool pod_is_stranded(const json_t *pod)
 	return false;
 }
 
+static bool are_all_being_created(const json_t *statuses)
+{
+	for (size_t i = 0; i < json_array_size(statuses); i++) {
+		const char *reason = record_text(json_array_get(statuses, i), "state.waiting.reason");
+
+		if (strcmp(reason, "ContainerCreating") != 0 && strcmp(reason, "PodInitializing") != 0)
+			return false;
+	}
+	return true;
+}
+
+bool pod_awaits_mounts(const json_t *pod)
+{
+	const json_t *sandbox = find_entry(record_get(pod, "status.conditions"), "type", "PodReadyToStartContainers");
+
+	if (!record_get(pod, "spec.nodeName") || record_get(pod, "metadata.deletionTimestamp"))
+		return false;
+	if (record_get(find_container(pod), "state.running"))
+		return false;
+	/* Kubernetes has this condition from 1.29 on. After a reboot, the containers may still show their last run. */
+	if (sandbox)
+		return strcmp(record_text(sandbox, "status"), "False") == 0;
+	return are_all_being_created(record_get(pod, "status.initContainerStatuses")) &&
+	       are_all_being_created(record_get(pod, "status.containerStatuses"));
+}
+
 bool pod_blocks_drain(const json_t *pod)
 {
 	const json_t *annotations = record_get(pod, "metadata.annotations");

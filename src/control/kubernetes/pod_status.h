@@ -24,6 +24,11 @@ void pod_describe_wait(const json_t *pod, char *ret);
 bool pod_is_unschedulable(const json_t *pod);
 /* Whether that is because its volume is bound to a machine that does not take it. */
 bool pod_is_stranded(const json_t *pod);
+/*
+ * Whether it has a machine, and the kubelet has not got as far as its containers. The status does not say why: a volume
+ * that does not mount, a missing Secret and a broken network plugin all look like this.
+ */
+bool pod_awaits_mounts(const json_t *pod);
 /* Whether it has the annotation with which Karpenter leaves it on a machine that is being drained. */
 bool pod_blocks_drain(const json_t *pod);
 /* Whether some machine has passed each of the scheduler's filters before the last, which is for pod affinity. */

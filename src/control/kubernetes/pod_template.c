@@ -322,6 +322,25 @@ static void unmount_data(const json_t *containers)
 	}
 }
 
+/* The original pod already holds the room. These are the state store's defaults, and so pass the same policies. */
+static void shrink_container(json_t *container)
+{
+	if (json_object_size(record_get(container, "resources")) == 0)
+		return;
+	json_object_set_new(container, "resources",
+			    json_pack("{s:{s:s, s:s}, s:{s:s, s:s}}", "requests", "cpu", "100m", "memory", "128Mi",
+				      "limits", "cpu", "1", "memory", "1Gi"));
+}
+
+void pod_template_pin_placeholder(const char *machine, json_t *spec)
+{
+	json_object_del(json_object_get(spec, "affinity"), "podAntiAffinity");
+	json_object_del(spec, "topologySpreadConstraints");
+	shrink_container(json_array_get(record_get(spec, "containers"), 0));
+	require_of_machine(spec, "matchFields",
+			   json_pack("{s:s, s:s, s:[s]}", "key", "metadata.name", "operator", "In", "values", machine));
+}
+
 void pod_template_make_placeholder(const struct node *node, int64_t volume, const json_t *peers, const json_t *machines,
 				   json_t *spec)
 {
@@ -333,6 +352,10 @@ void pod_template_make_placeholder(const struct node *node, int64_t volume, cons
 	if (volume == node_get_volume(node)) {	/* a second mount could corrupt the running node's file system */
 		unmount_data(record_get(spec, "containers"));
 		unmount_data(record_get(spec, "initContainers"));
+	}
+	if (node->process.is_unmounted) {
+		pod_template_pin_placeholder(node_get_machine(node), spec);
+		return;
 	}
 	if (json_array_size(peers) > 0)
 		avoid_peers(node, peers, spec);

@@ -35,6 +35,8 @@ void pod_template_make_placeholder(const struct node *node, int64_t volume, cons
 				   json_t *spec);
 /* Makes the pod's first container only sleep. */
 void pod_template_make_idle(json_t *spec);
+/* Makes a placeholder fit on this machine, and only there, beside the pod that it was copied from. */
+void pod_template_pin_placeholder(const char *machine, json_t *spec);
 /* Makes the pod a dry run (machines/store_placeholder.c) that avoids the machines with these names. */
 void pod_template_make_dry_run(const json_t *machines, json_t *spec);
 /* Whether a dry run would show that a pod with this spec has a place. */

@@ -129,6 +129,9 @@ int kubernetes_create_volume(struct launcher *l, struct node *node, char *why)
 	if (old && !kube_is_terminating(old))
 		snprintf(why, CONTROL_WHY_BYTES, "the old one is kept in claim %s", record_text(old, "metadata.name"));
 	state->has_just_moved = manifest_is_reserved_claim(next);
+	if (node->process.is_unmounted)
+		snprintf(state->unmounted_uid, sizeof state->unmounted_uid, "%s",
+			 record_text(kubernetes_find_pod(l, node), "metadata.uid"));
 	if (!state->has_just_moved)	/* a reserved claim has its zone */
 		kubernetes_try_other_zone(l, node);
 	kubernetes_use_volume(node, volume + 1);

@@ -284,6 +284,8 @@ static const char *why_replaced(const struct operation *op, const struct volume_
 {
 	enum volume_state state = facts->state;
 
+	if (facts->is_stranded && op->node->process.is_unmounted)
+		return "the old one does not mount";
 	if (facts->is_stranded)
 		return "the machine of the old one is gone";
 	if (disks_is_cause(op))

@@ -377,6 +377,57 @@ Test(kubernetes, a_placeholder_never_mounts_the_volume_that_its_node_uses)
 	}
 }
 
+Test(kubernetes, the_placeholder_of_an_unmounted_node_fits_beside_it_on_its_machine)
+{
+	struct node *broker = make_broker("demo", "a");
+	json_t *set = own(manifest_stateful_set(&options, broker));
+
+	node_put_machine(broker, json_string("reimaged"));
+	broker->process.is_unmounted = true;
+	json_t *placeholder = own(manifest_placeholder(&options, broker, 3, set, parse("['broker-2']"), parse("[]")));
+	json_t *spec = record_get(placeholder, "spec.template.spec");
+
+	cr_assert(json_equal(record_get(spec, "affinity"), parse(
+		"{'nodeAffinity': {'requiredDuringSchedulingIgnoredDuringExecution': {'nodeSelectorTerms': ["
+		"{'matchFields': [{'key': 'metadata.name', 'operator': 'In', 'values': ['reimaged']}]}]}}}")));
+	cr_assert_str_eq(record_text(json_array_get(record_get(spec, "containers"), 0), "resources.requests.cpu"),
+			 "100m");
+}
+
+#define WAITING(reason) "[{'name': 'moldau', 'state': {'waiting': {'reason': '" reason "'}}}]"
+#define SANDBOX(status) "'conditions': [{'type': 'PodReadyToStartContainers', 'status': '" status "'}]"
+
+Test(kubernetes, a_pod_awaits_its_mounts_until_the_kubelet_gets_to_its_containers)
+{
+	static const struct {
+		const char *status;
+		bool awaits_mounts;
+	} cases[] = {
+		{ "{}", true },
+		{ "{'containerStatuses': " WAITING("ContainerCreating") "}", true },
+		{ "{'containerStatuses': " WAITING("ImagePullBackOff") "}", false },
+		{ "{'containerStatuses': " WAITING("CreateContainerConfigError") "}", false },
+		{ "{'containerStatuses': " WAITING("PodInitializing") ", 'initContainerStatuses': "
+		  WAITING("PodInitializing") "}", true },
+		{ "{'containerStatuses': " WAITING("PodInitializing") ", 'initContainerStatuses': "
+		  "[{'state': {'running': {}}}]}", false },
+		{ "{" SANDBOX("True") ", 'containerStatuses': " WAITING("ContainerCreating") "}", false },
+		{ "{" SANDBOX("False") ", 'containerStatuses': [{'name': 'moldau', 'state': {'terminated': {}}}]}",
+		  true },
+		{ "{" SANDBOX("False") ", 'containerStatuses': [{'name': 'moldau', 'state': {'running': {}}}]}",
+		  false },
+	};
+
+	for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+		json_t *pod = parse("{'spec': {'nodeName': 'a'}}");
+
+		json_object_set(pod, "status", parse(cases[i].status));
+		cr_assert_eq(pod_awaits_mounts(pod), cases[i].awaits_mounts, "%s", cases[i].status);
+		json_object_del(pod, "spec");
+		cr_assert_not(pod_awaits_mounts(pod));
+	}
+}
+
 static bool allows_dry_run(const char *kind, const char *terms)
 {
 	return pod_template_allows_dry_run(own(json_pack("{s:{s:{s:O}}}", "affinity", kind,

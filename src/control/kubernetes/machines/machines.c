@@ -1,5 +1,5 @@
 /*
- * machines.c - what has become of the machine of a node whose pod cannot be scheduled.
+ * machines.c - what has become of the machine of a node whose pod cannot be scheduled or does not start.
  *
  * Its Node and its PersistentVolume state that. An installation that may not read them has only the scheduler's
  * message, which does not tell a deleted machine from one that reboots.
@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/mutant.h"
 #include "control/kubernetes/pod_status.h"
 #include "control/store/record.h"
 
@@ -217,12 +218,19 @@ static void note_machine(struct node *node, const json_t *pod)
 	cluster_save(node->cluster);
 }
 
-static bool is_unplaced(struct launcher *l, const struct node *node, const json_t *pod)
+static bool names_bound_volume(struct launcher *l, const struct node *node, const json_t *pod)
 {
-	if (!pod_is_unschedulable(pod))
-		return false;
 	return kubernetes_mounted_volume(node, record_get(pod, "spec")) == node_get_volume(node) &&
 	       find_volume_name(l, node)[0];
+}
+
+static bool is_unmounted(struct launcher *l, const struct node *node, const json_t *pod)
+{
+	const struct kubernetes_node *state = node->launcher_data;
+
+	if (state->process.running || !state->has_local_volume || kubernetes_of(l)->objects.caches[KUBE_POD].error[0])
+		return false;
+	return pod_awaits_mounts(pod) && names_bound_volume(l, node, pod) && !mutant(WAITS_FOR_ERASED_VOLUME);
 }
 
 void kubernetes_observe_machine(struct launcher *l, struct node *node, const json_t *pod)
@@ -232,7 +240,7 @@ void kubernetes_observe_machine(struct launcher *l, struct node *node, const jso
 	const json_t *machine = get_object(&state->machine.machine), *volume = get_object(&state->machine.volume);
 
 	note_machine(node, pod);
-	process->is_unplaced = is_unplaced(l, node, pod);
+	process->is_unplaced = pod_is_unschedulable(pod) && names_bound_volume(l, node, pod);
 	/* It stays stranded while its pod waits: the scheduler's message changes once a placeholder has the room. */
 	if (!process->is_unplaced)
 		state->is_stranded = false;
@@ -243,5 +251,6 @@ void kubernetes_observe_machine(struct launcher *l, struct node *node, const jso
 		process->is_stranded &&
 		machine_watch_is_deleted(&state->machine, kubernetes_find_claim(l, node, node_get_volume(node)));
 	process->has_local_volume = state->has_local_volume;
+	process->is_unmounted = is_unmounted(l, node, pod);
 	process->are_machines_hidden = json_is_false(volume);
 }

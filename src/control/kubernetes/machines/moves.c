@@ -108,6 +108,9 @@ void kubernetes_settle_move(struct launcher *l, struct node *node)
 	}
 	if (!pod || kube_is_terminating(pod))
 		return;
+	/* The node has left this pod's claim because it does not mount. The pod decides only if it starts after all. */
+	if (strcmp(uid, state->unmounted_uid) == 0 && mounted < node_get_volume(node) && pod_awaits_mounts(pod))
+		return;
 	if (record_get(pod, "spec.nodeName"))
 		follow_placed_pod(l, node, mounted);
 	else if (mounted == node_get_volume(node) && strcmp(uid, node_get_moved_pod(node)) == 0)

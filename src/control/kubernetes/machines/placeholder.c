@@ -10,16 +10,22 @@
  *
  * The placeholder of a node that runs beside a peer names the node's own claim, and does not mount it. So it gets a
  * machine exactly if a restart could take the node there.
+ *
+ * The placeholder of an unmounted node is pinned to the node's machine. It has the same image, Secrets and network as
+ * the node's pod, and differs only in its claim. So if it runs while that pod does not, the volume is at fault (LOST-7).
  */
 #include "control/kubernetes/launcher_in.h"
 
 #include <stdio.h>
 
+#include "base/minmax.h"
 #include "base/mutant.h"
 #include "control/kubernetes/pod_status.h"
 #include "control/store/record.h"
 
 #define UNUSABLE_PLACE_MS 300000	/* for an image to be pulled, or a machine to reboot */
+#define CONFIRMATION_MAX_MS UINT64_C(180000)	/* the kubelet repeats a failed mount after 122 s at the latest */
+#define CONFIRMATION_SHARE 5		/* of replace-machine-after-s, if that is less */
 
 static json_t *find_object(struct launcher *l, const struct node *node, enum kube_kind kind, const char *suffix)
 {
@@ -102,6 +108,24 @@ bool kubernetes_is_place_unusable(uint64_t *since_ms, const json_t *claim)
 	return control_now_ms() - *since_ms > UNUSABLE_PLACE_MS;
 }
 
+/* When a missing Secret or the network comes back, the placeholder may start before the node's pod does. */
+int kubernetes_confirm_unmounted(const struct control *control, uint64_t *since_ms, int result, char *why)
+{
+	uint64_t wait_ms = min(control->lost_machine_ms / CONFIRMATION_SHARE, CONFIRMATION_MAX_MS);
+
+	if (result != OK) {
+		*since_ms = 0;
+		return result;
+	}
+	if (*since_ms == 0)
+		*since_ms = control_now_ms();
+	if (control_now_ms() - *since_ms >= wait_ms || mutant(TRUSTS_FIRST_START))
+		return OK;
+	snprintf(why, CONTROL_WHY_BYTES, "a placeholder runs on a new volume there, and the pod has %llu s to follow",
+		 (unsigned long long)(wait_ms / 1000));
+	return E_AGAIN;
+}
+
 /* Until the StatefulSet names the current claim, Kubernetes may still start the node on its next one. */
 static bool is_planned_on_current_claim(struct launcher *l, const struct node *node)
 {
@@ -116,11 +140,15 @@ int kubernetes_reserve_place(struct launcher *l, struct node *node, uint64_t pee
 	struct kubernetes_node *state = node->launcher_data;
 	int64_t next = node_get_volume(node) + 1;
 	const json_t *claim = kubernetes_find_claim(l, node, next);
+	const json_t *placeholder = find_object(l, node, KUBE_POD, PLACEHOLDER_SUFFIX "-0");
 
 	snprintf(why, CONTROL_WHY_BYTES, "its next claim is being prepared");
 	if (!is_planned_on_current_claim(l, node))
 		return E_AGAIN;
 	state->wants_place = true;
+	/* The cause may stop all pods for hours, and each further claim would use up a static volume. */
+	if (node->process.is_unmounted && record_get(placeholder, "spec.nodeName"))
+		state->unusable_place_ms = 0;
 	if (kubernetes_is_place_unusable(&state->unusable_place_ms, claim) || kube_is_terminating(claim)) {
 		if (remove_placeholder(l, node, why) == OK)
 			kubernetes_delete_volume(l, node, next, why);
@@ -133,6 +161,8 @@ int kubernetes_reserve_place(struct launcher *l, struct node *node, uint64_t pee
 		return kube_replace(&k->objects, KUBE_CLAIM, manifest_reserve_claim(json_deep_copy(claim)), why);
 	int err = kubernetes_run_placeholder(&k->objects, build_placeholder(l, node, next, peers), true, why);
 
+	if (node->process.is_unmounted)
+		err = kubernetes_confirm_unmounted(node->cluster->control, &state->pinned_ms, err, why);
 	if (err != OK)
 		return err;
 	state->unusable_place_ms = 0;
@@ -164,9 +194,9 @@ int kubernetes_vacate_place(struct launcher *l, struct node *node, char *why)
 	return remove_placeholder(l, node, why);
 }
 
-static bool is_next_claim_unused(struct launcher *l, const struct node *node)
+static bool is_later_claim_unused(struct launcher *l, const struct node *node, int64_t volume)
 {
-	const json_t *claim = kubernetes_find_claim(l, node, node_get_volume(node) + 1);
+	const json_t *claim = kubernetes_find_claim(l, node, volume);
 
 	if (!claim || !kubernetes_pod_holds_volume(l, node) || !is_planned_on_current_claim(l, node))
 		return false;
@@ -177,6 +207,22 @@ static bool is_next_claim_unused(struct launcher *l, const struct node *node)
 	 * about to use it.
 	 */
 	return node->serving && !record_get(claim, "spec.volumeName");
+}
+
+/*
+ * A node may have been given several claims in a row before it returned to its own. The last one goes first, and the
+ * one before it only when that is gone, since a gap would hide the claims after it.
+ */
+static void delete_last_unused_claim(struct launcher *l, const struct node *node, char *why)
+{
+	int64_t last = node_get_volume(node) + 1;
+
+	while (kubernetes_find_claim(l, node, last + 1) && !mutant(SEES_ONE_CLAIM_AHEAD))
+		last++;
+	while (last > node_get_volume(node) && !is_later_claim_unused(l, node, last))
+		last--;
+	if (last > node_get_volume(node))
+		kubernetes_delete_volume(l, node, last, why);
 }
 
 /*
@@ -206,9 +252,9 @@ void kubernetes_release_unused_place(struct launcher *l, struct node *node)
 		return;
 	}
 	state->unusable_place_ms = 0;
+	state->pinned_ms = 0;
 	take_back_move(l, node, why);
 	if (!wants_room && remove_placeholder(l, node, why) != OK)
 		return;
-	if (is_next_claim_unused(l, node))
-		kubernetes_delete_volume(l, node, node_get_volume(node) + 1, why);
+	delete_last_unused_claim(l, node, why);
 }

@@ -42,12 +42,13 @@ static int check_dry_run(struct kubernetes_launcher *k, const json_t *store, con
 	snprintf(pod, sizeof pod, "%s-0", name);
 	if (pod_lacks_only_affinity(kube_find(&k->objects, KUBE_POD, pod)))
 		return OK;
-	kubernetes_run_placeholder(&k->objects, manifest_store_placeholder(&k->options, name, store, avoided), true,
-				   why);
+	kubernetes_run_placeholder(&k->objects, manifest_store_placeholder(&k->options, name, store, avoided, NULL),
+				   true, why);
 	return E_AGAIN;
 }
 
-int kubernetes_find_store_place(struct kubernetes_launcher *k, const json_t *store, const json_t *avoided, char *why)
+static int run_placeholder(struct kubernetes_launcher *k, const json_t *store, const json_t *avoided,
+			   const char *machine, char *why)
 {
 	char name[MANIFEST_NAME_BYTES];
 	const json_t *claim = kube_find(&k->objects, KUBE_CLAIM, format_name(k, name));
@@ -65,12 +66,29 @@ int kubernetes_find_store_place(struct kubernetes_launcher *k, const json_t *sto
 	}
 	if (!claim)
 		return kube_ensure(&k->objects, KUBE_CLAIM, manifest_store_claim(&k->options, name, store), why);
-	return kubernetes_run_placeholder(&k->objects, manifest_store_placeholder(&k->options, name, store, NULL), true,
-					  why);
+	json_t *manifest = manifest_store_placeholder(&k->options, name, store, NULL, machine);
+
+	return kubernetes_run_placeholder(&k->objects, manifest, true, why);
+}
+
+int kubernetes_find_store_place(struct kubernetes_launcher *k, const json_t *store, const json_t *avoided, char *why)
+{
+	return run_placeholder(k, store, avoided, NULL, why);
+}
+
+int kubernetes_test_store_machine(struct kubernetes_launcher *k, const struct control *control, const json_t *store,
+				  const char *machine, char *why)
+{
+	int err = run_placeholder(k, store, NULL, machine, why);
+
+	if (err == OK)
+		k->store_place_ms = 0;
+	return kubernetes_confirm_unmounted(control, &k->store_pinned_ms, err, why);
 }
 
 void kubernetes_release_store_place(struct kubernetes_launcher *k)
 {
 	k->store_place_ms = 0;
+	k->store_pinned_ms = 0;
 	remove_objects(k);
 }

@@ -1,14 +1,16 @@
 /*
- * store_pods.c - reports a node of the chart's state store that is down, and replaces one whose machine is gone.
+ * store_pods.c - reports a node of the chart's state store that is down, and replaces one whose volume is gone.
  *
  * Its StatefulSet names its claim, so it cannot take over a placeholder's volume, and its old claim must go first.
  *
  *   no machine --LOST-1--> placeholder --fits--> old claim deleted --> placeholder and pod deleted --> new claim
  *
+ * A pod that has a machine and does not mount its volume takes the same way, with a placeholder on that machine (LOST-7).
+ *
  * KUBE-6  A pod or a claim of the store is removed, or that is advised, only while the other two pods are ready on
  *         claims that stay. The leading replica's lease shows that those two have all of the state. A claim is deleted
- *         only while a placeholder shows that another machine has room and a volume, and never if its volume
- *         is a network volume.
+ *         only while a placeholder shows that a machine has room and a volume, and never if its volume is a
+ *         network volume.
  */
 #include "control/kubernetes/launcher_in.h"
 
@@ -31,11 +33,11 @@
 
 struct store_node {
 	uint64_t well_ms;		/* when it was last well, or not known to be down */
-	uint64_t unplaced_ms;		/* since when its pod has had a volume and no machine, or 0 */
+	uint64_t stranded_ms;		/* since when its pod has had a volume, but no machine or no mount; or 0 */
 	uint64_t waited_ms;		/* when it last had to wait for its machine */
 	uint64_t unbound_ms;		/* since when its pod has had neither a volume nor a machine, or 0 */
 	bool is_rescheduled;		/* since its claim was last bound */
-	struct machine_watch machine;	/* while its pod cannot be scheduled */
+	struct machine_watch machine;	/* while it is stranded */
 	struct machine_watch placement;	/* of the machine that has its pod, for the zone */
 	char place_obstacle[CONTROL_WHY_BYTES];	/* why it has no other place yet, or "" */
 };
@@ -133,6 +135,25 @@ static void note_machine(struct kubernetes_launcher *k, int index)
 	kube_replace(&k->store->objects, KUBE_CLAIM, changed, why);
 }
 
+static const json_t *find_stateful_set(const struct kubernetes_launcher *k)
+{
+	char name[MANIFEST_NAME_BYTES];
+
+	snprintf(name, sizeof name, "%s-store", k->options.installation);
+	return kube_find(&k->store->objects, KUBE_STATEFUL_SET, name);
+}
+
+static bool is_unmounted(const struct kubernetes_launcher *k, int index)
+{
+	const json_t *pod = find_object(k, KUBE_POD, index);
+	const char *revision = record_text(pod, "metadata.labels.controller-revision-hash");
+
+	if (!pod_awaits_mounts(pod) || mutant(WAITS_FOR_ERASED_VOLUME))
+		return false;
+	/* The placeholder has the newest template, and so proves nothing about a pod that has an earlier one. */
+	return strcmp(revision, record_text(find_stateful_set(k), "status.updateRevision")) == 0;
+}
+
 static void observe_machine(struct kubernetes_launcher *k, int index)
 {
 	const json_t *pod = find_object(k, KUBE_POD, index), *claim = find_object(k, KUBE_CLAIM, index);
@@ -140,13 +161,13 @@ static void observe_machine(struct kubernetes_launcher *k, int index)
 	struct store_node *node = &k->store->nodes[index];
 
 	node->place_obstacle[0] = 0;
-	if (!pod_is_unschedulable(pod) || !volume[0] || kube_is_terminating(claim)) {
-		node->unplaced_ms = 0;
+	if (!(pod_is_unschedulable(pod) || is_unmounted(k, index)) || !volume[0] || kube_is_terminating(claim)) {
+		node->stranded_ms = 0;
 		machine_watch_release(&node->machine);
 		return;
 	}
-	if (node->unplaced_ms == 0)
-		node->unplaced_ms = node->waited_ms = control_now_ms();
+	if (node->stranded_ms == 0)
+		node->stranded_ms = node->waited_ms = control_now_ms();
 	machine_watch_update(&node->machine, &k->objects, get_machine(claim), volume);
 }
 
@@ -163,20 +184,21 @@ static bool is_volume_replaceable(const struct kubernetes_launcher *k, int index
 	return kind == VOLUME_KIND_LOCAL || kind == VOLUME_KIND_DELETED || mutant(REPLACES_NETWORK_VOLUME);
 }
 
-static bool has_other_place(struct kubernetes_launcher *k, int index)
+static bool has_other_place(struct kubernetes_launcher *k, const struct control *control, int index)
 {
-	char name[MANIFEST_NAME_BYTES];
+	const char *machine = record_text(find_object(k, KUBE_POD, index), "spec.nodeName");
+	char *obstacle = k->store->nodes[index].place_obstacle;
 	json_t *avoided = NULL;
 
+	if (is_unmounted(k, index))
+		return kubernetes_test_store_machine(k, control, find_stateful_set(k), machine, obstacle) == OK;
 	if (!claim_has_provisioner(find_object(k, KUBE_CLAIM, index)) && !mutant(USES_UP_STATIC_VOLUME)) {
 		avoided = json_array();
 		for (int peer = 0; peer < STORE_NODES; peer++)
 			if (peer != index)
 				json_array_append(avoided, record_get(find_object(k, KUBE_POD, peer), "spec.nodeName"));
 	}
-	snprintf(name, sizeof name, "%s-store", k->options.installation);
-	const json_t *set = kube_find(&k->store->objects, KUBE_STATEFUL_SET, name);
-	int err = kubernetes_find_store_place(k, set, avoided, k->store->nodes[index].place_obstacle);
+	int err = kubernetes_find_store_place(k, find_stateful_set(k), avoided, obstacle);
 
 	json_decref(avoided);
 	return err == OK;
@@ -189,18 +211,21 @@ static bool replace_claim_if_due(struct kubernetes_launcher *k, const struct con
 	struct store_node *node = &k->store->nodes[index];
 	struct kube_objects *objects = &k->store->objects;
 
-	if (node->unplaced_ms == 0 || mutant(LEAVES_STORE_TO_OPERATOR))
+	if (node->stranded_ms == 0 || mutant(LEAVES_STORE_TO_OPERATOR))
 		return false;
 	if (!is_volume_replaceable(k, index))
 		return false;
-	if (!lost_machine_is_wait_over(control, node->unplaced_ms, machine_watch_is_deleted(&node->machine, claim))) {
+	/* Only a placeholder that runs shows that the volume is at fault, and it would use up a static one. */
+	if (is_unmounted(k, index) && !claim_has_provisioner(claim))
+		return false;
+	if (!lost_machine_is_wait_over(control, node->stranded_ms, machine_watch_is_deleted(&node->machine, claim))) {
 		node->waited_ms = control_now_ms();
 		return false;
 	}
 	/* A dry run reserves nothing, and would count on the volume that another placeholder is about to bind. */
 	if (!claim_has_provisioner(claim) && control_now_ms() - node->waited_ms < STATIC_DELAY_MS)
 		return false;
-	if (!has_other_place(k, index) && !mutant(MOVES_STORE_WITHOUT_PLACE))
+	if (!has_other_place(k, control, index) && !mutant(MOVES_STORE_WITHOUT_PLACE))
 		return true;
 	const char *name = record_text(claim, "metadata.name");
 
@@ -275,11 +300,32 @@ static void describe_replacement(const struct kubernetes_launcher *k, const stru
 			 (unsigned long long)(control->lost_machine_ms / 1000));
 }
 
+static void describe_unmounted(const struct kubernetes_launcher *k, const struct control *control, int index, char *ret)
+{
+	const char *pod = record_text(find_object(k, KUBE_POD, index), "metadata.name");
+	const char *obstacle = k->store->nodes[index].place_obstacle;
+	const json_t *claim = find_object(k, KUBE_CLAIM, index);
+	size_t len = (size_t)snprintf(ret, CONTROL_WHY_BYTES, "pod %.100s " LOST_MACHINE_UNMOUNTED "; ", pod);
+
+	if (control->lost_machine_ms == 0 || !is_volume_replaceable(k, index) || !claim_has_provisioner(claim))
+		snprintf(ret + len, CONTROL_WHY_BYTES - len,
+			 "if its events show that its volume is gone for good, run `kubectl -n %s delete pvc %s`",
+			 k->objects.api.namespace, record_text(claim, "metadata.name"));
+	else if (obstacle[0])
+		snprintf(ret + len, CONTROL_WHY_BYTES - len, "the volume is kept for now: %.300s", obstacle);
+	else
+		snprintf(ret + len, CONTROL_WHY_BYTES - len, LOST_MACHINE_UNMOUNTED_PLAN,
+			 (unsigned long long)(control->lost_machine_ms / 1000));
+}
+
 static void describe_node(const struct kubernetes_launcher *k, const struct control *control, int index, char *ret)
 {
 	const json_t *pod = find_object(k, KUBE_POD, index), *claim = find_object(k, KUBE_CLAIM, index);
+	bool may_be_replaced = k->store->nodes[index].stranded_ms > 0 && are_others_well(k, index);
 
-	if (k->store->nodes[index].unplaced_ms > 0 && are_others_well(k, index))
+	if (may_be_replaced && is_unmounted(k, index))
+		describe_unmounted(k, control, index, ret);
+	else if (may_be_replaced)
 		describe_replacement(k, control, index, ret);
 	else if (pod_is_unschedulable(pod))
 		pod_describe_wait(pod, ret);
@@ -395,7 +441,7 @@ static void restart_clocks(struct store_watch *watch)
 	watch->uid[0] = 0;
 	for (int index = 0; index < STORE_NODES; index++) {
 		watch->nodes[index].well_ms = control_now_ms();
-		watch->nodes[index].unplaced_ms = 0;
+		watch->nodes[index].stranded_ms = 0;
 	}
 }
 

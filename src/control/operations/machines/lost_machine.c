@@ -15,6 +15,8 @@
 
 static bool is_machine_missing(const struct node *node)
 {
+	if (node->process.is_unmounted)
+		return true;
 	return node->process.is_unplaced && !node->process.is_machine_deleted;
 }
 
@@ -137,21 +139,34 @@ void lost_machine_note_move(struct node *node, int64_t volume)
 	}
 }
 
+static size_t describe_situation(const struct node *node, char *ret)
+{
+	if (node->process.is_unmounted)
+		return (size_t)snprintf(ret, CONTROL_WHY_BYTES, "%s " LOST_MACHINE_UNMOUNTED "; ", node->name);
+	return (size_t)snprintf(ret, CONTROL_WHY_BYTES, "the machine with the volume of %s is %s; ", node->name,
+				node->process.is_machine_deleted ? "deleted" : "away");
+}
+
 void lost_machine_describe(const struct node *node, char *ret)
 {
 	const struct control *control = node->cluster->control;
-	size_t len = (size_t)snprintf(ret, CONTROL_WHY_BYTES, "the machine with the volume of %s is %s; ",
-				      node->name, node->process.is_machine_deleted ? "deleted" : "away");
+	size_t len = describe_situation(node, ret);
 	const char *reason = NULL;
 
 	if (control->lost_machine_ms == 0)
 		reason = "replace-machine-after-s is 0";
 	else if (has_common_cause(node))
-		reason = "several machines are missing";
+		reason = node->process.is_unmounted ? "several machines are affected" : "several machines are missing";
 	else if (is_needed(node))
 		reason = "its data has too few copies in sync elsewhere";
 	if (reason)
 		snprintf(ret + len, CONTROL_WHY_BYTES - len, "the volume is kept, because %s", reason);
+	else if (node->process.is_unmounted && node->place_obstacle[0])
+		snprintf(ret + len, CONTROL_WHY_BYTES - len, "the volume is kept for now: %.350s",
+			 node->place_obstacle);
+	else if (node->process.is_unmounted)
+		snprintf(ret + len, CONTROL_WHY_BYTES - len, LOST_MACHINE_UNMOUNTED_PLAN,
+			 (unsigned long long)(control->lost_machine_ms / 1000));
 	else if (node->place_obstacle[0])
 		snprintf(ret + len, CONTROL_WHY_BYTES - len, "the volume is kept until there is another place: %.350s",
 			 node->place_obstacle);
@@ -202,8 +217,10 @@ static void observe_only_copies(struct node *node)
 void lost_machine_update(struct cluster *cluster)
 {
 	for (struct node *node = cluster->nodes; node; node = node->next) {
+		bool lacks_volume = node->process.is_stranded || node->process.is_unmounted;
+
 		/* A change that is being tried may be what keeps the pod from its machine. */
-		if (!node->process.is_stranded || trial_is_unproven(node))
+		if (!lacks_volume || trial_is_unproven(node))
 			node->stranded_ms = 0;
 		else if (node->stranded_ms == 0)
 			node->stranded_ms = control_now_ms();

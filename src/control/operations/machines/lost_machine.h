@@ -13,6 +13,9 @@
  *         that had the only replica of a partition is left to the operator.
  * LOST-5  The node keeps the old volume until the new one exists, on a machine with room for it.
  * LOST-6  That machine has no other quorum node, or for a broker no other replica of its partitions.
+ * LOST-7  An unmounted node, whose machine may have come back with blank disks, counts as stranded too. But a missing
+ *         Secret, a wrong image or a broken network keep a pod from starting just as well. So its new volume is on the
+ *         same machine, and it keeps the old one until a pod that differs only in its volume has run there for a while.
  *
  * The record of a node has `machine`, on which it last was, and `strandedVolume`, the number of that old volume. If
  * the new machine is lost too before LOST-4 holds, all volumes from that number on are old ones. Those up to
@@ -24,6 +27,8 @@
 #include "control/cluster.h"
 
 #define LOST_MACHINE_HINT "with nodes.readMachines=true, a deleted machine is not waited for"
+#define LOST_MACHINE_UNMOUNTED "has a machine, but is still in ContainerCreating"
+#define LOST_MACHINE_UNMOUNTED_PLAN "after %llu s it gets a new volume, if a placeholder starts on that machine"
 
 /* LOST-1, for a pod that has had no machine since then. */
 bool lost_machine_is_wait_over(const struct control *control, uint64_t since_ms, bool is_deleted);
@@ -31,7 +36,7 @@ bool lost_machine_is_wait_over(const struct control *control, uint64_t since_ms,
 void lost_machine_update(struct cluster *cluster);
 /* LOST-1 to LOST-3. */
 bool lost_machine_may_replace(const struct node *node);
-/* For a node that may be replaced: looks for its next place, and says whether LOST-5 and LOST-6 hold. */
+/* For a node that may be replaced: looks for its next place, and says whether LOST-5 to LOST-7 hold. */
 bool lost_machine_reserve_place(struct node *node);
 /* For a node that has just left this volume. The caller saves the record. */
 void lost_machine_note_move(struct node *node, int64_t volume);
