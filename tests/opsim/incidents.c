@@ -91,6 +91,17 @@ static void disturb_move(const struct victims *v)
 	faults_inject_named(faults[rng_below(&w.rng, sizeof faults / sizeof faults[0])], v->broker);
 }
 
+/* That is what a node leaves behind if it is given two claims in a row, and then returns to its first. */
+static void leave_unused_claims(const struct victims *v)
+{
+	struct machine *m = v->quorum_node;
+
+	for (int number = 2; number <= 3; number++) {
+		machine_make_volume(m, number, m->volumes[1].asked_gib);
+		m->volumes[number].is_reserved = true;
+	}
+}
+
 static void delete_claim_without_majority(const struct victims *v)
 {
 	faults_inject_named("machine down", v->other_quorum_node);
@@ -157,6 +168,7 @@ static const struct incident incidents[] = {
 	{ corrupt_last_copy, false },
 	{ crash_on_any_volume, false },
 	{ kill_beside_bad_disk, false },
+	{ leave_unused_claims, true },
 };
 static const struct incident *incident;
 

@@ -100,7 +100,7 @@ static bool keeps_its_volume(struct machine *m)
 {
 	const struct volume *volume = machine_volume(m);
 
-	return volume->formatted && !volume->stranded &&
+	return volume->formatted && !volume->stranded && !volume->is_erased &&
 	       !(volume->terminating && m->pod.deleting && !volume->has_finalizer);
 }
 
@@ -110,7 +110,7 @@ static void check_other_copies(struct machine *m, int number, bool keeps_claim)
 	const struct volume *volume = &m->volumes[number];
 	int quorum_copies = 0;
 
-	if (!volume->formatted || volume->stranded || w.deleting)
+	if (!volume->formatted || volume->stranded || volume->is_erased || w.deleting)
 		return;
 	count(C_VOLUME_GIVEN_UP);
 	for (int i = 0; i < QUORUM_NODES; i++)
@@ -202,7 +202,7 @@ void check_replacement(struct machine *m, int number)
 		violate("LAST-COPY", "%s gets an empty volume while the quorum has no majority", m->name);
 	if (!volume->serial || volume->terminating)
 		return;
-	if (hosts_was_just_away(volume->host) && (!is_faulty || volume[1].is_reserved)) {
+	if (volume->is_erased || (hosts_was_just_away(volume->host) && (!is_faulty || volume[1].is_reserved))) {
 		check_lost_machine(m, number);
 		return;
 	}

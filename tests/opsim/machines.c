@@ -235,8 +235,13 @@ static bool can_start_container(struct machine *m)
 {
 	const struct volume *volume = &m->volumes[m->pod.volume];
 
-	return m->pod.host && volume->serial && (m->pod.run > 0 || !volume->terminating) && !machine_is_down(m) &&
-	       !policies_never_starts(m->pod.settings);
+	if (!m->pod.host || !volume->serial || volume->is_erased)
+		return false;
+	if (machine_is_down(m) || policies_never_starts(m->pod.settings))
+		return false;
+	if (m->pod.run > 0)
+		return true;
+	return !volume->terminating && hosts_set_up_pod(m->pod.host, &m->pod.due_ms);
 }
 
 static void step_pod(struct machine *m)

@@ -96,6 +96,7 @@ struct volume {
 	bool is_exposed;		/* the control plane has ended its pod while its claim was not deleted */
 	int host;			/* kubernetes/hosts.c; 0: its claim is not bound */
 	bool stranded;			/* that host is lost */
+	bool is_erased;			/* that host was reimaged, and the volume does not mount any more */
 	bool is_reserved;		/* its claim was made for a placeholder */
 	bool is_left;			/* its node has moved away from its host */
 	bool is_kept;			/* it or a later one was left with the only replica of a partition */
@@ -303,6 +304,8 @@ void hosts_cordon(int host);
 /* The host stays cordoned for long, and a node's first spare machine fills up just before its pod gets there. */
 void hosts_add_waiting_pods(int host);
 bool hosts_is_lost(int host);
+/* The kubelet sets up a new pod. False: that fails, and *due_ms is the time of its next attempt. */
+bool hosts_set_up_pod(int host, uint64_t *due_ms);
 /* Whether it is lost or cordoned, as far as the control plane can know. */
 bool hosts_was_just_away(int host);
 bool hosts_is_known_as_deleted(int host);

@@ -1,10 +1,11 @@
 /*
- * cloud.c - the seeds from CLOUD_SEEDS on: a cloud replaces every machine twice, or reboots one, and nobody intervenes.
+ * cloud.c - the seeds from CLOUD_SEEDS on: a cloud replaces, reimages or reboots machines, and nobody intervenes.
  *
  * For each machine it adds a new one, drains the old one, and deletes it. When a drain times out, a real cloud deletes
  * the machine regardless or abandons the upgrade, so that is a violation. Only a partition that has lost its single
  * replica may hold a drain for so long. The machine is then deleted, and all other partitions must survive.
  */
+#include "base/minmax.h"
 #include "control/operations/update.h"
 #include "kubernetes.h"
 
@@ -14,6 +15,8 @@ struct cloud cloud;
 
 static struct {
 	bool only_reboots, has_single_replicas, loses_two_brokers, loses_zone, gets_patch_release;
+	bool expires, reimages, blocks_pods;
+	int kept_hosts;			/* those up to this number are not deleted after their drain */
 	int surge;			/* how many machines are drained at once */
 	uint64_t timeout_ms;		/* of a drain */
 	uint64_t wait_ms, copy_ms;	/* for a deleted machine, and then for a broker's data */
@@ -34,10 +37,17 @@ void cloud_open(uint64_t seed)
 	pool.loses_two_brokers = seed % 16 == 8;
 	pool.loses_zone = seed % 8 == 6;
 	pool.gets_patch_release = seed % 16 == 7;
+	pool.expires = seed % 32 == 17 || seed % 32 == 18;
+	pool.reimages = seed % 32 == 16;
+	pool.blocks_pods = seed % 32 == 20;
 	cloud.may_be_read |= pool.loses_two_brokers;
 	pool.wait_ms = cloud.may_be_read || cloud.has_network_volumes ? 0 : w.lost_machine_ms;
 	pool.timeout_ms = pool.wait_ms == 0 && random_percent(70) ? 15 * MINUTE : HOUR;
-	if (pool.surge > 1)	/* a machine that waits for the other drain is not deleted, and so is waited for */
+	if (pool.reimages)	/* AKS's timeout */
+		pool.timeout_ms = 30 * MINUTE;
+	else if (pool.expires)	/* the grace period of EKS Auto Mode */
+		pool.timeout_ms = 24 * HOUR;
+	else if (pool.surge > 1)	/* a machine that waits for the other drain is not deleted, and so is waited for */
 		pool.timeout_ms = HOUR;
 	else if (random_percent(70) && !pool.loses_two_brokers)
 		pool.copy_ms = random_between(0, pool.timeout_ms - pool.wait_ms - SLACK_MS);
@@ -147,7 +157,7 @@ static bool continue_drain(int host, uint64_t end_ms)
 			return false;
 		check_timeout(host);
 	}
-	if (!pool.only_reboots)
+	if (host > pool.kept_hosts)
 		delete_host(host);
 	return true;
 }
@@ -196,7 +206,48 @@ static void replace_all_hosts_twice(void)
 		drain(host);
 		pass_time(random_between(20 * SECOND, MINUTE));
 	}
+	pass_time(min(pool.timeout_ms, HOUR));
+}
+
+/* Karpenter drains all machines that were created together at once, and deletes each one when it is empty. */
+static void expire_all_hosts_twice(void)
+{
+	pool.surge = hosts_count();
+	replace_all_hosts_twice();
+}
+
+/* AKS adds a spare machine for the time of the upgrade. Each other one comes back under its name, with blank disks. */
+static void reimage_all_hosts(void)
+{
+	pool.kept_hosts = hosts_count();
+	int spare = hosts_add();
+
+	for (int host = 1; host <= pool.kept_hosts; host++) {
+		drain(host);
+		pass_time(random_between(MINUTE, 6 * MINUTE));
+		hosts_reimage(host);
+		hosts_set_cordoned(host, false);
+	}
+	drain(spare);
 	pass_time(pool.timeout_ms);
+}
+
+/* The pods of one machine are deleted, and cannot start again for long. BLAME guards their volumes. */
+static void block_pods(void)
+{
+	uint64_t duration_ms = random_between(w.lost_machine_ms, 4 * w.lost_machine_ms);
+	int victim = (int)random_between(1, QUORUM_NODES);
+	bool is_everywhere = random_percent(50);
+
+	hosts_add();
+	for (int host = 1; host <= hosts_count(); host++)
+		if (host == victim || is_everywhere)
+			hosts_block_pods(host, duration_ms);
+	for (struct machine *m = w.machines; m < w.machines + MACHINES; m++)
+		if (m->pod.host == victim)
+			pod_delete(m, MINUTE);
+	state_store_delete_pod_on(victim);
+	pass_time(duration_ms + SLACK_MS);
 }
 
 /* Returns how many new processes the nodes get. */
@@ -216,6 +267,7 @@ static int count_restarts(uint64_t ms)
 
 static void reboot_host(int host)
 {
+	pool.kept_hosts = hosts_count();
 	drain(host);
 	pass_time(2 * MINUTE);
 	if (count_restarts(random_between(0, 20 * MINUTE)) > 0 && hosts_count() == QUORUM_NODES)
@@ -271,6 +323,12 @@ void cloud_run(void)
 		reboot_host((int)random_between(1, QUORUM_NODES));
 	else if (pool.loses_two_brokers && w.truth->topics_n == 1)	/* each partition has three replicas */
 		delete_hosts_of_two_brokers();
+	else if (pool.expires)
+		expire_all_hosts_twice();
+	else if (pool.reimages)
+		reimage_all_hosts();
+	else if (pool.blocks_pods)
+		block_pods();
 	else
 		replace_all_hosts_twice();
 	for (int index = 0; index < STORE_NODES; index++)

@@ -11,6 +11,7 @@
 
 #define HOSTS_MAX 256
 #define NOTICE_MS (15 * SECOND)		/* in which the control plane has asked about a host again */
+#define KUBELET_RETRY_MAX_MS (122 * SECOND)
 
 enum room {				/* for a node that has lost its host */
 	ROOM_ON_SPARES,
@@ -23,6 +24,7 @@ static struct host {
 	uint64_t away_ms;		/* since when it has last been lost or cordoned */
 	uint64_t lost_until_ms, cordoned_until_ms;
 	uint64_t deletion_ms;		/* when an autoscaler deletes its Node; 0: never */
+	uint64_t blocked_until_ms;	/* no new pod starts there */
 	bool is_full;
 } hosts[HOSTS_MAX];
 
@@ -117,6 +119,29 @@ void hosts_delete(int host)
 	hosts[host].deletion_ms = w.now_ms;
 }
 
+void hosts_reimage(int host)
+{
+	note("host %d is reimaged", host);
+	for (struct machine *m = w.machines; m < w.machines + MACHINES; m++)
+		for (int number = 1; number <= m->last_made; number++)
+			m->volumes[number].is_erased |= m->volumes[number].host == host;
+	state_store_erase(host);
+}
+
+void hosts_block_pods(int host, uint64_t ms)
+{
+	note("no pod can start on host %d", host);
+	hosts[host].blocked_until_ms = w.now_ms + ms;
+}
+
+bool hosts_set_up_pod(int host, uint64_t *due_ms)
+{
+	if (w.now_ms >= hosts[host].blocked_until_ms)
+		return true;
+	*due_ms = w.now_ms + random_between(SECOND, KUBELET_RETRY_MAX_MS);
+	return false;
+}
+
 void hosts_add_waiting_pods(int host)
 {
 	hosts[host].cordoned_until_ms = w.now_ms + random_between(5, 10) * w.lost_machine_ms;
@@ -183,16 +208,36 @@ static bool avoids(const struct pod *pod, const struct machine *other)
 	return has_value(record_get(term, "labelSelector.matchExpressions"), other->name);
 }
 
+static const json_t *get_required_fields(const json_t *template)
+{
+	const json_t *terms = record_get(template, "spec.affinity.nodeAffinity." REQUIRED ".nodeSelectorTerms");
+
+	return record_get(json_array_get(terms, 0), "matchFields");
+}
+
+int hosts_find_pinned(const json_t *template)
+{
+	const json_t *field = json_array_get(get_required_fields(template), 0);
+
+	if (strcmp(record_text(field, "operator"), "In") != 0)
+		return 0;
+	const char *name = json_string_value(json_array_get(record_get(field, "values"), 0));
+
+	return (int)strtol(strchr(name, '-') + 1, NULL, 10);
+}
+
 /* Anti-affinity works in both directions. */
 static bool fits(const struct machine *m, const struct pod *pod, int host)
 {
-	const json_t *terms = record_get(pod->manifest, "spec.affinity.nodeAffinity." REQUIRED ".nodeSelectorTerms");
+	int pinned = hosts_find_pinned(pod->manifest);
 	char name[32];
 
 	snprintf(name, sizeof name, "host-%d", host);
 	if (hosts_is_away(host) || hosts[host].is_full)
 		return false;
-	if (has_value(record_get(json_array_get(terms, 0), "matchFields"), name))
+	if (pinned && host != pinned)
+		return false;
+	if (!pinned && has_value(get_required_fields(pod->manifest), name))
 		return false;
 	for (const struct machine *other = w.machines; other < w.machines + MACHINES; other++) {
 		if (other->pod.host == host && avoids(pod, other))
@@ -240,8 +285,10 @@ static int choose_host(const struct machine *m, const struct pod *pod)
 {
 	const struct volume *previous = &m->volumes[pod->volume - 1];
 	bool moves = pod == &m->placeholder || (previous->is_left && !previous->terminating);
-	int home = site.homes[m - w.machines];
+	int home = site.homes[m - w.machines], pinned = hosts_find_pinned(pod->manifest);
 
+	if (pinned)
+		return fits(m, pod, pinned) ? pinned : 0;
 	if (w.has_cloud)
 		return choose_host_of_pool(m, pod);
 	if (fits(m, pod, home) && !(moves && site.room == ROOM_NOWHERE))
@@ -275,6 +322,19 @@ static void schedule_pod(struct machine *m, struct pod *pod)
 		site.homes[m - w.machines] = pod->host;
 }
 
+static bool can_start_placeholder(struct machine *m)
+{
+	struct pod *pod = &m->placeholder;
+
+	if (!pod->host || hosts_is_lost(pod->host) || w.now_ms < pod->due_ms)
+		return false;
+	if (pod->host == m->pod.host && machine_is_down(m))
+		return false;
+	if (policies_never_starts(pod->settings) || m->volumes[pod->volume].is_erased)
+		return false;
+	return hosts_set_up_pod(pod->host, &pod->due_ms);
+}
+
 static void step_placeholder(struct machine *m)
 {
 	struct pod *pod = &m->placeholder;
@@ -290,7 +350,7 @@ static void step_placeholder(struct machine *m)
 				     .due_ms = w.now_ms + random_between(100, 5 * SECOND) };
 	}
 	schedule_pod(m, pod);
-	if (pod->host && !hosts_is_lost(pod->host) && w.now_ms >= pod->due_ms) {
+	if (!pod->running && can_start_placeholder(m)) {
 		pod->running = true;
 		pod->run = 1;
 	}
@@ -362,10 +422,11 @@ void hosts_check_move(struct machine *m, int number)
 {
 	int from = m->volumes[number].host, to = m->volumes[number + 1].host;
 	uint64_t away_for_ms = w.now_ms - hosts[from].away_ms;
+	bool is_intact = !m->volumes[number].is_erased && !hosts_is_known_as_deleted(from);
 
-	if (away_for_ms < w.lost_machine_ms && !hosts_is_known_as_deleted(from))
+	if (is_intact && away_for_ms < w.lost_machine_ms)
 		violate("BLAME", "the machine of %s is replaced while it may be about to return", m->name);
-	if (w.cluster && !hosts_is_known_as_deleted(from))
+	if (w.cluster && is_intact)
 		check_common_cause(m, from);
 	for (struct machine *other = w.machines; other < w.machines + MACHINES && to && to != from; other++)
 		if (are_peers(m, other) && machine_volume(other)->host == to)

@@ -46,6 +46,12 @@ bool hosts_is_away(int host);
 void hosts_set_cordoned(int host, bool value);
 void hosts_delete(int host);
 bool hosts_is_deleted(int host);
+/* Erases its volumes. They keep their claims, and never mount again. */
+void hosts_reimage(int host);
+/* For this long, no new pod starts there, as with a missing Secret or a broken network plugin. */
+void hosts_block_pods(int host, uint64_t ms);
+/* The only host on which a pod of this template may run, or 0. */
+int hosts_find_pinned(const json_t *template);
 
 /* state_store.c */
 bool state_store_shares_host(void);
@@ -56,6 +62,8 @@ int state_store_host(int index);
 bool state_store_is_ready(int index);
 /* For this long, no host can mount the network volume of that node. */
 void state_store_lose_zone(int index, uint64_t ms);
+void state_store_erase(int host);
+void state_store_delete_pod_on(int host);
 /* Evicts the host's pod if the budget allows that. True: it has none. */
 bool state_store_drain(int host);
 

@@ -48,6 +48,8 @@ static json_t *render_container(const struct pod *pod)
 	json_t *status = json_pack("{s:s, s:o}", "name", CONTAINER_NAME, "containerID",
 				   json_sprintf("%d-%d", pod->uid, pod->run));
 
+	if (pod->run == 0)
+		json_object_set_new(status, "state", json_pack("{s:{s:s}}", "waiting", "reason", "ContainerCreating"));
 	if (pod->running)
 		json_object_set_new(status, "state", json_pack("{s:{}}", "running"));
 	if (pod->run > (pod->running ? 1 : 0))

@@ -14,7 +14,7 @@ enum store_pod {
 	POD_UNREADY,
 	POD_TERMINATING,		/* on a machine that is gone */
 	POD_UNSCHEDULABLE,
-	POD_STATES,
+	POD_CREATING,			/* it has a host, and its container has never run; only in a cloud's seeds */
 };
 
 static struct store_node {
@@ -22,9 +22,11 @@ static struct store_node {
 	int host;			/* of its volume; 0: it has none */
 	uint64_t ready_ms;		/* when a pod that starts becomes ready; 0: none starts */
 	uint64_t zone_back_ms;		/* until then, the zone of its volume has no host */
+	uint64_t set_up_ms;		/* when the kubelet next tries to set up its pod */
+	bool is_erased;			/* its volume does not mount */
 } nodes[STORE_NODES];
 
-static uint64_t changed_ms, next_change_ms;
+static uint64_t changed_ms, next_change_ms, placeholder_due_ms;
 static int wrong_ticks, wrong_zone_ticks;
 static bool has_static_volumes, has_room;
 
@@ -48,6 +50,7 @@ bool state_store_is_ready(int index)
 static void set_pod(int index, enum store_pod state)
 {
 	bool is_placed = state != POD_UNSCHEDULABLE;
+	const char *reason = state == POD_CREATING ? "ContainerCreating" : "CrashLoopBackOff";
 	char name[32], host[32];
 
 	snprintf(name, sizeof name, "sim-store-%d", index);
@@ -57,13 +60,14 @@ static void set_pod(int index, enum store_pod state)
 	nodes[index].ready_ms = 0;
 	changed_ms = w.now_ms;
 	api_publish(STORE_PODS, name,
-		    json_pack("{s:{s:s*}, s:{s:o, s:i, s:s*}, s:{s:[{s:s, s:s}]}}",
+		    json_pack("{s:{s:s*}, s:{s:o, s:i, s:s*}, s:{s:[{s:s, s:s}], s:[{s:{s:{s:s}}}]}}",
 			      "spec", "nodeName", is_placed ? host : NULL,
 			      "metadata", "uid", json_sprintf("%d", ++w.serials),
 			      "deletionGracePeriodSeconds", 1,
 			      "deletionTimestamp", state == POD_TERMINATING ? "now" : NULL,
 			      "status", "conditions", "type", is_placed ? "Ready" : "PodScheduled",
-			      "status", state == POD_READY ? "True" : "False"));
+			      "status", state == POD_READY ? "True" : "False",
+			      "containerStatuses", "state", "waiting", "reason", reason));
 }
 
 static void make_claim(int index, int host)
@@ -72,6 +76,7 @@ static void make_claim(int index, int host)
 
 	snprintf(name, sizeof name, "data-sim-store-%d", index);
 	nodes[index].host = host;
+	nodes[index].is_erased = false;
 	api_publish(STORE_CLAIMS, name,
 		    json_pack("{s:{s:{s:s*}}, s:{s:s, s:o}}", "metadata", "annotations", PROVISIONER,
 			      has_static_volumes ? NULL : "driver",
@@ -116,7 +121,9 @@ void state_store_delete(int collection, const char *name)
 	if (collection == STORE_CLAIMS) {
 		if (cloud.has_network_volumes)
 			violate("NO-WORSE", "%s is deleted although its network volume is intact", name);
-		if (!find_free_host())
+		if (w.has_cloud && !nodes[index].is_erased && !hosts_was_just_away(nodes[index].host))
+			violate("BLAME", "%s is deleted although its machine and its volume are intact", name);
+		if (!find_free_host() && nodes[index].pod != POD_CREATING)
 			violate("NO-WORSE", "%s is deleted before its node has another place", name);
 		api_publish(STORE_CLAIMS, name, NULL);
 		nodes[index].host = 0;
@@ -152,6 +159,28 @@ void state_store_lose_zone(int index, uint64_t ms)
 	set_pod(index, POD_UNSCHEDULABLE);
 }
 
+void state_store_erase(int host)
+{
+	for (int index = 0; index < STORE_NODES; index++)
+		nodes[index].is_erased |= nodes[index].host == host;
+}
+
+void state_store_delete_pod_on(int host)
+{
+	for (int index = 0; index < STORE_NODES; index++)
+		if (nodes[index].host == host)
+			set_pod(index, POD_CREATING);
+}
+
+static bool can_start_placeholder(const json_t *set)
+{
+	int host = hosts_find_pinned(record_get(set, "spec.template"));
+
+	if (!host)
+		return find_free_host() != 0;
+	return !hosts_is_away(host) && w.now_ms >= placeholder_due_ms && hosts_set_up_pod(host, &placeholder_due_ms);
+}
+
 static void refuse_dry_run(const json_t *set)
 {
 	const char *message = find_free_host() ? "1 node(s) didn't match pod affinity rules" :
@@ -173,7 +202,7 @@ static void step_placeholder(void)
 		refuse_dry_run(set);
 		return;
 	}
-	if (!find_free_host())
+	if (!can_start_placeholder(set))
 		return;
 	if (has_static_volumes)
 		violate("NO-WORSE", "the store's placeholder uses up a static volume");
@@ -191,6 +220,9 @@ static void step_node(int index)
 
 	if (node->ready_ms && w.now_ms >= node->ready_ms)
 		set_pod(index, POD_READY);
+	if (node->pod == POD_CREATING && !node->is_erased && w.now_ms >= node->set_up_ms &&
+	    hosts_set_up_pod(node->host, &node->set_up_ms))
+		start_pod(index);
 	if (!w.has_cloud || node->pod != POD_UNSCHEDULABLE || !node->host)
 		return;
 	if (w.now_ms < node->zone_back_ms)
@@ -198,13 +230,13 @@ static void step_node(int index)
 	if (cloud.has_network_volumes && find_free_host())
 		node->host = find_free_host();
 	if (!hosts_is_away(node->host))
-		start_pod(index);
+		set_pod(index, POD_CREATING);
 }
 
 static void fail_at_random(void)
 {
 	int index = (int)rng_below(&w.rng, STORE_NODES);
-	enum store_pod state = (enum store_pod)rng_below(&w.rng, POD_STATES);
+	enum store_pod state = (enum store_pod)rng_below(&w.rng, POD_CREATING);
 
 	next_change_ms = w.now_ms + random_between(SECOND, 3 * MINUTE);
 	if (nodes[index].host)
