@@ -80,6 +80,24 @@ static void lose_two_machines(const struct victims *v)
 	faults_inject_named("machine lost with its volume", v->broker);
 }
 
+/* With six brokers, two of one zone share no partition, so only their common cause speaks against moving them. */
+static void fail_switch(const struct victims *v)
+{
+	struct machine *rack[] = { v->broker, machine_find(true, v->broker->id + 3) };
+	uint64_t return_ms = w.now_ms + random_between(2, 3) * w.lost_machine_ms;
+
+	if (cluster_count_brokers(w.cluster) <= 3) {
+		lose_two_machines(v);
+		return;
+	}
+	for (int i = 0; i < 2; i++) {
+		faults_inject_named("machine lost with its volume", rack[i]);
+		hosts_blame_switch(machine_volume(rack[i])->host, return_ms);
+		machine_volume(rack[i])->repair_ms = 0;		/* the operator knows the cause, and deletes no claim */
+	}
+	world_run_until(return_ms);
+}
+
 static void disturb_move(const struct victims *v)
 {
 	static const char *const faults[] = { "machine lost with its volume", "crash of the control plane",
@@ -169,6 +187,7 @@ static const struct incident incidents[] = {
 	{ crash_on_any_volume, false },
 	{ kill_beside_bad_disk, false },
 	{ leave_unused_claims, true },
+	{ fail_switch, true },
 };
 static const struct incident *incident;
 
@@ -178,7 +197,8 @@ void incidents_open(uint64_t seed)
 	w.is_kubernetes = incident->is_on_kubernetes;
 	w.old_image = w.has_backup = w.balances = w.has_pattern = w.fills_volumes = false;
 	w.published_ports = 0;
-	w.lost_machine_ms = 20 * SECOND;
+	/* The pods of two machines are removed up to a minute apart, which the wait must cover for one cause to show. */
+	w.lost_machine_ms = incident->begin == fail_switch ? 3 * MINUTE : 20 * SECOND;
 }
 
 void incidents_run(void)

@@ -300,6 +300,8 @@ void hosts_open(void);
 void hosts_step(struct machine *m);
 /* return_ms 0: it never returns. */
 void hosts_lose(int host, uint64_t return_ms);
+/* The host was just lost with others, because their switch has failed. It returns intact at return_ms. */
+void hosts_blame_switch(int host, uint64_t return_ms);
 void hosts_cordon(int host);
 /* The host stays cordoned for long, and a node's first spare machine fills up just before its pod gets there. */
 void hosts_add_waiting_pods(int host);

@@ -10,7 +10,6 @@
 #include "kubernetes.h"
 
 #define HOSTS_MAX 256
-#define NOTICE_MS (15 * SECOND)		/* in which the control plane has asked about a host again */
 #define KUBELET_RETRY_MAX_MS (122 * SECOND)
 
 enum room {				/* for a node that has lost its host */
@@ -25,6 +24,7 @@ static struct host {
 	uint64_t lost_until_ms, cordoned_until_ms;
 	uint64_t deletion_ms;		/* when an autoscaler deletes its Node; 0: never */
 	uint64_t blocked_until_ms;	/* no new pod starts there */
+	uint64_t switch_back_ms;	/* until then it is lost together with others, by one cause */
 	bool is_full;
 } hosts[HOSTS_MAX];
 
@@ -93,6 +93,12 @@ void hosts_lose(int host, uint64_t return_ms)
 	hosts[host].lost_until_ms = return_ms ? return_ms : UINT64_MAX;
 	if (!return_ms && random_percent(50))
 		hosts[host].deletion_ms = w.now_ms + random_between(10 * SECOND, 2 * MINUTE);
+}
+
+void hosts_blame_switch(int host, uint64_t return_ms)
+{
+	hosts[host].lost_until_ms = hosts[host].switch_back_ms = return_ms;
+	hosts[host].deletion_ms = 0;
 }
 
 void hosts_cordon(int host)
@@ -400,24 +406,6 @@ bool hosts_is_known_as_deleted(int host)
 	return site.may_be_read && hosts_is_deleted(host);
 }
 
-static bool has_long_waited(const struct machine *m)
-{
-	const struct volume *volume = &m->volumes[m->pod.volume];
-
-	if (!m->pod.uid || m->pod.host || m->pod.deleting || volume->is_left || hosts_is_known_as_deleted(volume->host))
-		return false;
-	return hosts_is_away(volume->host) && w.now_ms > m->pod.due_ms + NOTICE_MS;
-}
-
-/* With fewer than ten hosts, any two are more than a fifth. */
-static void check_common_cause(const struct machine *m, int host)
-{
-	for (const struct machine *other = w.machines; other < w.machines + MACHINES; other++)
-		if (cluster_count_brokers(w.cluster) <= 6 && other->is_broker == m->is_broker &&
-		    has_long_waited(other) && other->volumes[other->pod.volume].host != host)
-			violate("BLAME", "%s is moved while the machine of %s is missing too", m->name, other->name);
-}
-
 void hosts_check_move(struct machine *m, int number)
 {
 	int from = m->volumes[number].host, to = m->volumes[number + 1].host;
@@ -426,8 +414,8 @@ void hosts_check_move(struct machine *m, int number)
 
 	if (is_intact && away_for_ms < w.lost_machine_ms)
 		violate("BLAME", "the machine of %s is replaced while it may be about to return", m->name);
-	if (w.cluster && is_intact)
-		check_common_cause(m, from);
+	if (m->is_broker && w.now_ms < hosts[from].switch_back_ms)
+		violate("BLAME", "the machine of %s is replaced although only its rack's switch has failed", m->name);
 	for (struct machine *other = w.machines; other < w.machines + MACHINES && to && to != from; other++)
 		if (are_peers(m, other) && machine_volume(other)->host == to)
 			violate("NO-WORSE", "%s is moved to the machine of %s", m->name, other->name);
