@@ -31,7 +31,8 @@ class Machines(threading.Thread):
     def __init__(self, kube):
         super().__init__(daemon=True)
         self.kube, self.pods, self.claims, self.hosts = kube, {}, [], {"localhost": "127.0.0.1"}
-        self.expands_offline = False
+        self.expands_offline, self.erased = False, set()
+        self.cannot_start = lambda manifest: False      # as with a missing Secret or a broken network plugin
         self.lost, self.failure, self.stopping = set(), None, False
         self.lock, self.heartbeat_at, self.balancers = threading.Lock(), 0, itertools.count(1)
         self.zones = {**dict.fromkeys(SYSTEM_MACHINES, "system"),
@@ -57,6 +58,16 @@ class Machines(threading.Thread):
         with self.lock:
             del self.zones[name], self.allocatable[name]
             self.kube.call("DELETE", f"nodes/{name}")
+
+    def reimage(self, name):
+        """Of a machine that was drained. Returns the names of its local volumes, which never mount again."""
+        def place_of(volume):
+            return volume["spec"]["nodeAffinity"]["required"]["nodeSelectorTerms"][0]["matchExpressions"][0]["values"]
+
+        erased = {v["metadata"]["name"] for v in self.kube.list("persistentvolumes") if place_of(v) == [name]}
+        with self.lock:
+            self.erased |= erased
+        return erased
 
     def report_ready(self, name):
         self.kube.call("PATCH", f"nodes/{name}/status", {"status": {
@@ -203,6 +214,16 @@ class Machines(threading.Thread):
                 with retried_later():
                     self.sync_pod(uid, manifest)
 
+    def report_creation(self, manifest):
+        """The status is the same whatever keeps the kubelet from creating the containers."""
+        if "containerStatuses" in manifest["status"]:
+            return
+        containers = [{"name": container["name"], "image": container["image"], "imageID": "", "ready": False,
+                       "restartCount": 0, "state": {"waiting": {"reason": "ContainerCreating"}}}
+                      for container in manifest["spec"]["containers"]]
+        self.kube.call("PATCH", f"pods/{manifest['metadata']['name']}/status",
+                       {"status": {"containerStatuses": containers}}, manifest["metadata"]["namespace"])
+
     def sync_pod(self, uid, manifest):
         metadata, pod = manifest["metadata"], self.pods.get(uid)
         if "deletionTimestamp" in metadata:
@@ -213,6 +234,9 @@ class Machines(threading.Thread):
         if not pod:
             paths = self.attach_volumes(manifest)
             if paths is None:
+                return
+            if self.cannot_start(manifest) or self.erased & {os.path.basename(path) for path in paths.values()}:
+                self.report_creation(manifest)
                 return
             pod = self.pods[uid] = Pod(self.kube, manifest, paths)
         pod.keep_running()

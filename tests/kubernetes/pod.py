@@ -27,6 +27,11 @@ def now():
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
 
 
+def is_ready(manifest):
+    conditions = {condition["type"]: condition["status"] for condition in manifest["status"].get("conditions", [])}
+    return conditions.get("Ready") == "True" and "deletionTimestamp" not in manifest["metadata"]
+
+
 class Pod:
     def __init__(self, kube, manifest, volume_paths):
         """volume_paths has the directory of each claim."""

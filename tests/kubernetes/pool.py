@@ -6,8 +6,13 @@ import subprocess
 from pathlib import Path
 
 from chart import CHART
-from managed import Installation
+from managed import Installation, problems_of
 from policies import kubectl
+
+
+def count_machines(cluster, role):
+    return len({pod["spec"].get("nodeName") for pod in cluster.objects("pods")
+                if pod["metadata"]["labels"]["moldau/role"] == role} - {None})
 
 
 class Pool:
@@ -41,6 +46,16 @@ class Pool:
 
     def objects(self, kind):
         return self.site.kube.list(kind, self.name)
+
+    def wait_until_redundant(self, cluster):
+        def is_redundant():
+            if [budget["status"]["disruptionsAllowed"] for budget in self.objects("poddisruptionbudgets")] != [1] * 4:
+                return False
+            return count_machines(cluster, "broker") == count_machines(cluster, "quorum") == 3
+        self.site.wait("all nodes are in sync, and apart", is_redundant)
+        self.site.wait("nothing is left over",
+                       lambda: (len(self.objects("persistentvolumeclaims")), len(self.objects("pods"))) == (9, 11))
+        self.site.wait("health lists nothing", lambda: not problems_of(cluster))
 
 
 @contextlib.contextmanager

@@ -11,7 +11,7 @@ from chart import MOLDAU, TOP
 from machines import ZONES
 from managed import Load, problems_of, say
 from policies import kubectl
-from pool import own_pool
+from pool import count_machines, own_pool
 
 DRAIN_TIMEOUT_S = 840       # within EKS's 15 minutes, and less than the default wait for a machine
 VALUES = {
@@ -19,22 +19,6 @@ VALUES = {
     "readable": "storageClass=local,nodes.readMachines=true",
     "local": "storageClass=local,control.settings.replace-machine-after-s=15",      # six waits would take 90 minutes
 }
-
-
-def count_machines(cluster, role):
-    return len({pod["spec"].get("nodeName") for pod in cluster.objects("pods")
-                if pod["metadata"]["labels"]["moldau/role"] == role} - {None})
-
-
-def wait_until_redundant(pool, cluster):
-    def is_redundant():
-        if [budget["status"]["disruptionsAllowed"] for budget in pool.objects("poddisruptionbudgets")] != [1] * 4:
-            return False
-        return count_machines(cluster, "broker") == count_machines(cluster, "quorum") == 3
-    pool.site.wait("all nodes are in sync, and apart", is_redundant)
-    pool.site.wait("nothing is left over",
-                   lambda: (len(pool.objects("persistentvolumeclaims")), len(pool.objects("pods"))) == (9, 11))
-    pool.site.wait("health lists nothing", lambda: not problems_of(cluster))
 
 
 @pytest.mark.parametrize("kind", VALUES)
@@ -51,7 +35,7 @@ def test_all_machines_are_replaced_twice_and_each_record_is_there_once(site, kin
             pool.delete_machine(oldest)
             say(f"the drain of {oldest} took {time.monotonic() - began:.0f} s")
             load.wait_for_progress()
-        wait_until_redundant(pool, cluster)
+        pool.wait_until_redundant(cluster)
         load.verify()
         cluster.delete()
 
@@ -77,7 +61,7 @@ def test_two_drains_that_have_each_evicted_a_node_both_finish(site):
             pool.add_machine(zone)
         with ThreadPoolExecutor() as executor:
             list(executor.map(replace, pool.members[:2]))
-        wait_until_redundant(pool, cluster)
+        pool.wait_until_redundant(cluster)
         load.verify()
         cluster.delete()
 
@@ -157,13 +141,13 @@ def test_nodes_that_a_reboot_has_put_together_move_apart_again(site):
         pool.helm("install", "--create-namespace", "--wait", "--set", "zoneLabel=none")
         cluster = pool.connect().create("shop").wait_until_well()
         load = Load(pool.site, cluster.bootstrap())
-        wait_until_redundant(pool, cluster)
+        pool.wait_until_redundant(cluster)
         pool.drain(pool.members[0])
         site.wait("health warns", lambda: "depends_on_one_machine" in problems_of(cluster))
         site.wait("a placeholder looks for room", lambda: len(cluster.objects("pods")) == 7)
         assert count_machines(cluster, "broker") == 2
         kubectl("uncordon", pool.members[0])
-        wait_until_redundant(pool, cluster)
+        pool.wait_until_redundant(cluster)
         cluster.wait_for_operation("HEAL_BROKER UPDATE_COMPLETE", "with a peer", "old volume reused")
         load.verify()
         cluster.delete()
