@@ -1,4 +1,4 @@
-"""Machines are reimaged, expire together or lose their zone, and an image changes in an upgrade. Start it with ./run."""
+"""Machines are reimaged, expire together or lose their zone, or an image changes mid-upgrade. Start it with ./run."""
 
 import subprocess
 import time

@@ -47,7 +47,7 @@ void cloud_open(uint64_t seed)
 		pool.timeout_ms = 30 * MINUTE;
 	else if (pool.expires)	/* the grace period of EKS Auto Mode */
 		pool.timeout_ms = 24 * HOUR;
-	else if (pool.surge > 1)	/* a machine that waits for the other drain is not deleted, and so is waited for */
+	else if (pool.surge > 1)	/* one that waits for the other drain is not deleted, and so is waited for */
 		pool.timeout_ms = HOUR;
 	else if (random_percent(70) && !pool.loses_two_brokers)
 		pool.copy_ms = random_between(0, pool.timeout_ms - pool.wait_ms - SLACK_MS);

@@ -12,7 +12,7 @@
  * machine exactly if a restart could take the node there.
  *
  * The placeholder of an unmounted node is pinned to the node's machine. It has the same image, Secrets and network as
- * the node's pod, and differs only in its claim. So if it runs while that pod does not, the volume is at fault (LOST-7).
+ * the node's pod, and differs only in its claim. If it runs while that pod does not, the volume is at fault (LOST-7).
  */
 #include "control/kubernetes/launcher_in.h"
 

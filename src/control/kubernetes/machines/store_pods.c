@@ -5,7 +5,7 @@
  *
  *   no machine --LOST-1--> placeholder --fits--> old claim deleted --> placeholder and pod deleted --> new claim
  *
- * A pod that has a machine and does not mount its volume takes the same way, with a placeholder on that machine (LOST-7).
+ * A pod whose volume does not mount goes through the same steps, with a placeholder on its own machine (LOST-7).
  *
  * KUBE-6  A pod or a claim of the store is removed, or that is advised, only while the other two pods are ready on
  *         claims that stay. The leading replica's lease shows that those two have all of the state. A claim is deleted
