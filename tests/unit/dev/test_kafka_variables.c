@@ -186,6 +186,7 @@ Test(kafka_variables, jaas_file)
 		"KafkaServer { my.Module required password=" SECRET "; };",
 		"KafkaServer { a required }",
 		"/* " SECRET,
+		"# users\nKafkaServer { };",
 		"KafkaServer { " JAAS_PLAIN_MODULE " required user_a=\"" SECRET "; };",
 		SECRET,
 	};

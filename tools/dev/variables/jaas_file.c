@@ -115,6 +115,8 @@ static const char *read_sections(const char *at, const char *wanted, struct jaas
 
 		if (trimmed.len >= 2 && trimmed.p[0] == '"')
 			trimmed = (struct str){ trimmed.p + 1, trimmed.len - 2 };
+		else if (strcspn(trimmed.p, " \t\r\n") < (size_t)trimmed.len)
+			return "a section's name must be one word, and a comment must begin with two slashes";
 		bool is_wanted = str_is_nocase(trimmed, wanted);
 		const char *why = read_section(&at, is_wanted ? ret : NULL);
 
