@@ -4,6 +4,7 @@ A script's client program prints `version TEXT` once and a line a step: `ok NAME
 The script ends with 0 when no step failed, 1 when one did, 77 with a clear last line when this machine cannot have the
 client.  MOLDAU_BUILD names the build folder; INTEROP_CACHE the folder for downloads (default: BUILD/interop-cache);
 with BOOTSTRAP=HOST:PORT a running cluster is used instead of one of the script's own."""
+import filecmp
 import os
 import shutil
 import subprocess
@@ -127,12 +128,20 @@ def classpath(name, version):
         return f.read().strip()
 
 
+def compile_java(program, classes, path):
+    """Compiles clients/PROGRAM.java into the directory `classes`, unless that text was compiled there before."""
+    source, compiled = os.path.join(CLIENTS, program + ".java"), os.path.join(classes, program + ".compiled")
+    if os.path.exists(compiled) and filecmp.cmp(source, compiled, shallow=False):
+        return
+    fetch(program, tool("javac", "default-jdk-headless"), "-nowarn", "-d", classes, "-cp", path, source, ours=True)
+    shutil.copy(source, compiled)
+
+
 def java_client(version, program="KafkaClient"):
     """The command that runs clients/PROGRAM.java with kafka-clients of that version."""
     path = classpath("kafka-clients", version)
     classes = folder("java", "classes-" + version)
-    fetch(program, tool("javac", "default-jdk-headless"), "-nowarn", "-d", classes, "-cp", path,
-          os.path.join(CLIENTS, program + ".java"), ours=True)
+    compile_java(program, classes, path)
     return (*JAVA, "-Dversion=" + version, "-cp", path + ":" + classes, program)
 
 

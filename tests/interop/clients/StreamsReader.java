@@ -13,7 +13,7 @@ public class StreamsReader {
 
         Properties settings = new Properties();
         settings.putAll(Map.of("state.dir", args[0], "group.protocol", args[1], "bootstrap.servers", args[2],
-            "application.id", args[4]));
+            "application.id", args[4], "commit.interval.ms", 1000));
         new KafkaStreams(builder.build(), settings).start();
     }
 }

@@ -1,5 +1,6 @@
 // Prints the value of each record until it is killed: java TopicReader BOOTSTRAP TOPIC GROUP.
 // With -Dto.end=true it reads partition 0 without a group, and prints "end" when its position reaches the end offset.
+// GROUP_PROTOCOL in the environment sets group.protocol.
 // It compiles with every kafka-clients from 0.10.0 on.
 import java.time.Duration;
 import java.util.*;
@@ -32,7 +33,8 @@ public class TopicReader {
 
     public static void main(String[] args) throws Exception {
         Map<String, Object> settings = Map.of("bootstrap.servers", args[0], "group.id", args[2],
-            "auto.offset.reset", "earliest");
+            "auto.offset.reset", "earliest",
+            "group.protocol", System.getenv().getOrDefault("GROUP_PROTOCOL", "classic"));
         KafkaConsumer<String, String> consumer =
             new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
         if (Boolean.getBoolean("to.end"))

@@ -1,5 +1,10 @@
-"""Prints the value of each record until it is killed: topic_reader.py LIBRARY BOOTSTRAP TOPIC GROUP."""
+"""Prints the value of each record until it is killed: topic_reader.py LIBRARY BOOTSTRAP TOPIC GROUP.
+
+confluent-kafka takes further settings from the environment: LIBRDKAFKA_SETTINGS is a JSON object. It returns errors
+like records, and with IGNORE_ERRORS set they are only logged."""
 import asyncio
+import json
+import os
 import sys
 
 
@@ -10,15 +15,19 @@ def show(value: bytes) -> None:
 def read_with_confluent_kafka(bootstrap: str, topic: str, group: str) -> None:
     from confluent_kafka import Consumer, KafkaException
 
-    consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": group, "auto.offset.reset": "earliest"})
+    consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": group, "auto.offset.reset": "earliest",
+                         **json.loads(os.environ.get("LIBRDKAFKA_SETTINGS", "{}"))})
     consumer.subscribe([topic])
     while True:
         message = consumer.poll(1)
         if message is None:
             continue
-        if message.error():
+        if not message.error():
+            show(message.value())
+        elif "IGNORE_ERRORS" in os.environ:
+            print(message.error(), file=sys.stderr)
+        else:
             raise KafkaException(message.error())
-        show(message.value())
 
 
 def read_with_kafka_python(bootstrap: str, topic: str, group: str) -> None:

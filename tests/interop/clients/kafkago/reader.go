@@ -3,9 +3,20 @@ package main
 import (
 	"fmt"
 	"log"
+	"os"
+	"time"
 
 	"github.com/segmentio/kafka-go"
 )
+
+// onError ends the program, unless IGNORE_ERRORS is set.
+func onError(err error) {
+	if os.Getenv("IGNORE_ERRORS") == "" {
+		log.Fatal(err)
+	}
+	log.Print(err)
+	time.Sleep(time.Second)
+}
 
 // printRecords prints the value of each record until the program is killed.
 func printRecords(topic, group string) {
@@ -13,7 +24,8 @@ func printRecords(topic, group string) {
 	for {
 		message, err := reader.ReadMessage(ctx)
 		if err != nil {
-			log.Fatal(err)
+			onError(err)
+			continue
 		}
 		fmt.Println(string(message.Value))
 	}

@@ -351,6 +351,10 @@ func main() {
 	if len(os.Args) == 4 { // BOOTSTRAP TOPIC GROUP
 		printRecords(os.Args[2], os.Args[3])
 	}
+	if len(os.Args) == 3 { // BOOTSTRAP TOPIC
+		sendLines(os.Args[2])
+		return
+	}
 	fmt.Println("version", version())
 	cl, err := sarama.NewClient([]string{boot}, config())
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"time"
 
 	"github.com/IBM/sarama"
 )
@@ -22,15 +23,33 @@ func (printer) ConsumeClaim(session sarama.ConsumerGroupSession, claim sarama.Co
 	return nil
 }
 
-// printRecords prints the value of each record until the program is killed. KAFKA_VERSION sets Sarama's Version.
-func printRecords(topic, group string) {
+// onError ends the program, unless IGNORE_ERRORS is set.
+func onError(err error) {
+	if os.Getenv("IGNORE_ERRORS") == "" {
+		log.Fatal(err)
+	}
+	log.Print(err)
+	time.Sleep(time.Second)
+}
+
+// configWithVersion takes Sarama's Version from KAFKA_VERSION, if that is set.
+func configWithVersion() *sarama.Config {
 	settings := config()
 	if version, err := sarama.ParseKafkaVersion(os.Getenv("KAFKA_VERSION")); err == nil {
 		settings.Version = version
 	}
-	consumer, err := sarama.NewConsumerGroup([]string{boot}, group, settings)
-	for err == nil {
-		err = consumer.Consume(context.Background(), []string{topic}, printer{})
+	return settings
+}
+
+// printRecords prints the value of each record until the program is killed.
+func printRecords(topic, group string) {
+	consumer, err := sarama.NewConsumerGroup([]string{boot}, group, configWithVersion())
+	if err != nil {
+		log.Fatal(err)
 	}
-	log.Fatal(err)
+	for {
+		if err := consumer.Consume(context.Background(), []string{topic}, printer{}); err != nil {
+			onError(err)
+		}
+	}
 }

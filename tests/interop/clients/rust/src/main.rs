@@ -298,15 +298,47 @@ fn print_records(boot: &str, topic: &str, group: &str) -> ! {
     let consumer: BaseConsumer = config.create().expect("consumer");
     consumer.subscribe(&[topic]).expect("subscription");
     loop {
-        if let Some(message) = consumer.poll(WAIT) {
-            println!("{}", String::from_utf8_lossy(message.expect("record").payload().unwrap_or_default()));
+        match consumer.poll(WAIT) {
+            Some(Ok(message)) => println!("{}", String::from_utf8_lossy(message.payload().unwrap_or_default())),
+            Some(Err(error)) if std::env::var_os("IGNORE_ERRORS").is_some() => eprintln!("{error}"),
+            Some(Err(error)) => panic!("{error}"),
+            None => {}
         }
     }
+}
+
+struct ErrorPrinter;
+
+impl ClientContext for ErrorPrinter {}
+
+impl ProducerContext for ErrorPrinter {
+    type DeliveryOpaque = ();
+
+    fn delivery(&self, result: &DeliveryResult<'_>, _: ()) {
+        if let Err((error, _)) = result {
+            println!("{error}");
+        }
+    }
+}
+
+/// Sends each line of the input as a record, and prints the errors.
+fn send_lines(boot: &str, topic: &str) {
+    let producer: ThreadedProducer<ErrorPrinter> =
+        ClientConfig::new().set("bootstrap.servers", boot).create_with_context(ErrorPrinter).expect("producer");
+    for line in std::io::stdin().lines() {
+        if let Err((error, _)) = producer.send(BaseRecord::<(), _>::to(topic).payload(&line.expect("input"))) {
+            println!("{error}");
+        }
+    }
+    producer.flush(WAIT).expect("flush");
 }
 
 fn main() {
     if let [_, boot, topic, group] = &std::env::args().collect::<Vec<_>>()[..] {
         print_records(boot, topic, group);
+    }
+    if let [_, boot, topic] = &std::env::args().collect::<Vec<_>>()[..] {
+        return send_lines(boot, topic);
     }
     let boot = std::env::args().nth(1).expect("BOOTSTRAP");
     let id = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap().as_nanos() as u32;
