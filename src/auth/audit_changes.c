@@ -151,6 +151,27 @@ static void describe_credential(struct reflect entry, struct description *d)
 	text_add(&d->detail, reflect_number(entry, "mechanism") == SCRAM_SHA_256 ? "SCRAM-SHA-256" : "SCRAM-SHA-512");
 }
 
+/* "12.5", with up to 15 significant digits and 18 decimals. The value is at least 0, and below 1e18. */
+static void add_decimal(struct text *t, double value)
+{
+	int64_t scale = 1;
+
+	while (value * (double)scale < 1e14 && scale < INT64_C(1000000000000000000))
+		scale *= 10;
+	double scaled = value * (double)scale;
+	int64_t digits = (int64_t)scaled;
+
+	if (scaled - (double)digits >= 0.5)
+		digits++;
+	text_i64(t, digits / scale);
+	if (digits % scale > 0)
+		text_add(t, ".");
+	for (int64_t rest = digits % scale; rest > 0; rest %= scale) {
+		scale /= 10;
+		text_i64(t, rest / scale);
+	}
+}
+
 static void describe_quota(struct reflect entry, struct description *d)
 {
 	const struct alter_client_quotas_request_entry_data *e = entry.object;
@@ -167,7 +188,7 @@ static void describe_quota(struct reflect entry, struct description *d)
 		if (e->ops[i].remove || !(e->ops[i].value >= 0 && e->ops[i].value < 1e18))
 			continue;
 		text_add(&d->detail, "=");
-		text_i64(&d->detail, (int64_t)e->ops[i].value);
+		add_decimal(&d->detail, e->ops[i].value);
 	}
 }
 

@@ -305,3 +305,19 @@ def test_the_policy_applies_to_each_topic_and_transactional_id():
         assert page.kafka("AlterClientQuotas", {"entries": [entry]}) == 403
         entry["ops"][0]["value"] = "1"
         assert page.kafka("AlterClientQuotas", {"entries": [entry]}) == 400
+
+
+@isolated
+def test_the_audit_trail_has_the_fraction_of_a_quota():
+    values = ["12.5", "0.001", "0.29", "100", "123456789.1", "9007199254740991"]
+    with ControlPlane(dev=True) as plane:
+        key = create_viewer(plane, allow(["AlterClusterDynamicConfiguration"], "*"))
+        page = Page()
+        assert page.sign_in(accessKeyId=key["accessKeyId"], secretAccessKey=key["secretAccessKey"]) == 200
+        for value in values:
+            entry = {"entity": [{"entity_type": "user", "entity_name": "a"}],
+                     "ops": [{"key": "request_percentage", "value": float(value)}]}
+            assert page.kafka("AlterClientQuotas", {"entries": [entry]}) == 200
+        wait_for("the events", lambda: len(audit_events(plane, "AlterClientQuotas")) == len(values))
+        assert [event["detail"] for event in audit_events(plane, "AlterClientQuotas")] == [
+            f"request_percentage={value}" for value in values]
