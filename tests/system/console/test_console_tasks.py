@@ -26,6 +26,16 @@ window.fetch = async (path, options) => {
   const error = { name: 'UNKNOWN_SERVER_ERROR', text: 'A disk has failed.', retriable: false };
   return Response.json({ topics: [{ partitions: [{ partition_index: 1, low_watermark: -1, error }] }] });
 };"""
+# Holds the first DeleteRecords until window.release() is called, and then responds as for a silent broker.
+HOLD_THE_DELETION = """
+const realFetch = fetch;
+window.fetch = async (path, options) => {
+  if (JSON.parse(options.body ?? '{}').call !== 'DeleteRecords') return realFetch(path, options);
+  window.fetch = realFetch;
+  await new Promise((resolve) => { window.release = resolve; });
+  return Response.json({ failure: 'The broker did not respond.', noResponse: true });
+};
+Date.now = ((now) => () => now)(Date.now());  // the retries never time out"""
 
 
 def allow(actions, resource):
@@ -273,6 +283,26 @@ def test_a_broker_that_is_down_gives_no_false_success():
         browser.click("Brokers")
         expected = {leaders[0].id: ["Serving", "2"], leaders[1].id: ["Stopped", "–"]}
         see_rows(browser, (1, 3), [expected[broker] for broker in sorted(expected)])
+
+
+@isolated
+def test_a_retry_does_not_empty_a_topic_that_was_created_again():
+    with ControlPlane(dev=True) as plane, Browser(plane) as browser:
+        create_topic(plane, "orders", 1)
+        produce("orders", [{"value": "old"}] * 2)
+        browser.sign_in()
+        browser.open("/clusters/_dev/topics/orders/partitions")
+        browser.click("Empty")
+        browser.script(HOLD_THE_DELETION)
+        browser.fill(confirmation="orders")
+        browser.click("Empty topic")
+        wait_for("the first attempt", lambda: browser.script("return Boolean(window.release)"))
+        assert call("DeleteTopics", 5, topic_names=["orders"], timeout_ms=30000)["responses"][0]["error_code"] == 0
+        create_topic(plane, "orders", 1)
+        produce("orders", [{"value": "new"}] * 3)
+        browser.script("window.release()")
+        browser.see("created again", "dialog .notice.bad")
+        assert start_offsets("orders", [0]) == [0]
 
 
 @isolated

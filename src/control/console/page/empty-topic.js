@@ -73,8 +73,26 @@ async function deleteAtLeader(cluster, leader, partitions, pending) {
   if (error) throw error.retriable ? transient(error.text) : new Error(error.text);
 }
 
-/** One attempt for all pending partitions, at their present leaders. It ends only when every leader's call has. */
-async function deletePending(cluster, topic, pending) {
+/** Undefined if the brokers are too old to have topic ids. */
+async function loadTopicId(cluster, topic) {
+  try {
+    const { topics } = await send(cluster, 'TopicIds', { topics: [{ name: topic }] });
+    return topics[0]?.topic_id;
+  } catch (error) {
+    if (error.unsupported) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * One attempt for all pending partitions, at their present leaders. It ends only when every leader's call has.
+ *
+ * DeleteRecords takes only a name, and somebody may create the topic again between two attempts. The planned offsets
+ * would then delete the new topic's records, so each attempt compares the topic's id first.
+ */
+async function deletePending(cluster, topic, topicId, pending) {
+  if ((await repeatable(loadTopicId(cluster, topic))) !== topicId)
+    throw new Error('The topic was deleted or created again meanwhile.');
   const partitions = (await repeatable(loadPartitions(cluster, [topic])))
     .filter(({ partition }) => pending.has(partition))
     .map((p) => ({ ...p, target: pending.get(p.partition).target }));
@@ -91,12 +109,13 @@ async function deletePending(cluster, topic, pending) {
 
 /** Resolves only if every record that the topic had is deleted. Otherwise the error says what remains. */
 async function emptyTopic(cluster, topic, known) {
+  const topicId = await loadTopicId(cluster, topic);
   const plan = await planDeletion(cluster, topic);
   const obstacle = findObstacle(plan, known);
   if (obstacle) throw new Error(obstacle);
   const pending = new Map(plan.map((p) => [p.partition, p]));
   try {
-    await retrying(() => deletePending(cluster, topic, pending));
+    await retrying(() => deletePending(cluster, topic, topicId, pending));
   } catch (error) {
     const unconfirmed = namePartitions([...pending.values()]);
     const others = pending.size < plan.length ? ' The other partitions were emptied.' : '';
