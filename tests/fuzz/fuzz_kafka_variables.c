@@ -14,9 +14,13 @@ static char *read_file(void *ctx, const char *path)
 {
 	const char *text = ctx;
 
-	if (!text || strstr(path, "server.properties"))
-		return NULL;
-	return mem_strdup(text, strlen(text));
+	(void)path;
+	return text ? mem_strdup(text, strlen(text)) : NULL;
+}
+
+static bool may_exist(void *ctx, const char *path)
+{
+	return ctx && !strstr(path, "server.properties");
 }
 
 static void check_result(struct kafka_variables *variables)
@@ -45,7 +49,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
 	char *text = mem_strdup((const char *)p, n), *file = strstr(text, "\n\n");
 	const char **environment = (const char **)mem_alloc((n + 2) * sizeof *environment);
-	struct kafka_variables_input input = { .environment = environment, .read_file = read_file };
+	struct kafka_variables_input input = {
+		.environment = environment,
+		.read_file = read_file,
+		.may_exist = may_exist,
+	};
 	struct kafka_variables variables;
 
 	if (file) {

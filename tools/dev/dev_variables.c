@@ -35,6 +35,13 @@ static char *read_file(void *ctx, const char *path)
 	return file_read_text(path, NULL);
 }
 
+/* Behind a directory that this user cannot search, a file may exist too. */
+static bool may_exist(void *ctx, const char *path)
+{
+	(void)ctx;
+	return access(path, F_OK) == 0 || errno == EACCES;
+}
+
 static bool sets(const char *setting, const char *name)
 {
 	return strncmp(setting, name, strlen(name)) == 0 && setting[strlen(name)] == '=';
@@ -133,6 +140,7 @@ static bool translate(struct kafka_variables *kafka, const struct properties *ow
 		.environment = (const char *const *)environ,
 		.own_listeners = own_listeners,
 		.read_file = read_file,
+		.may_exist = may_exist,
 	};
 
 	if (kafka_variables_read(&input, kafka))
@@ -176,20 +184,6 @@ static bool load(struct dev_variables *variables, const struct cli *c, const cha
 	bool is_present = kafka_variables_are_present((const char *const *)environ);
 	struct kafka_variables *kafka = &variables->kafka;
 
-	/*
-	 * Release 0.9.0 ignored the variables. Those that were left in a working container must not take effect with an
-	 * upgrade, since they may shorten the retention or lock clients out.
-	 */
-	if (own_listeners && has_file(dir, "quorum.port") && !has_file(dir, MARKER_FILE)) {
-		if (is_present)
-			printable_line(stderr,
-				       "moldau: all KAFKA_ variables are ignored, including those for security, as "
-				       "in the release that created the data. To apply them, create the empty "
-				       "file %s/" MARKER_FILE ".",
-				       dir);
-		return true;
-	}
-	variables->marks_directory = true;
 	if (!translate(kafka, own_listeners))
 		return false;
 	if (kafka->has_listeners && !add_loopback_listener(kafka))
@@ -204,12 +198,36 @@ static bool load(struct dev_variables *variables, const struct cli *c, const cha
 	return true;
 }
 
+/*
+ * Release 0.9.0 ignored the variables. Those that were left in a working container must not take effect with an
+ * upgrade, since they may shorten the retention or lock clients out.
+ */
+static bool was_created_without_variables(const char *dir)
+{
+	return has_file(dir, "quorum.port") && !has_file(dir, MARKER_FILE);
+}
+
+static void report_ignored_variables(const char *dir)
+{
+	if (!kafka_variables_are_present((const char *const *)environ))
+		return;
+	printable_line(stderr,
+		       "moldau: all KAFKA_ variables are ignored, including those for security, because the data was "
+		       "created without them. To apply them, create the empty file %s/" MARKER_FILE ".",
+		       dir);
+}
+
 bool dev_variables_load(struct dev_variables *variables, const struct cli *c, const char *dir, int brokers)
 {
 	struct properties listeners = { 0 };
 
 	if (!cli_has(c, OPTION) || brokers == 0)
 		return true;
+	if (was_created_without_variables(dir)) {
+		report_ignored_variables(dir);
+		return true;
+	}
+	variables->marks_directory = true;
 	if (brokers > 1)
 		return check_for_several_brokers();
 	bool is_own = find_own_listeners(c, &listeners);

@@ -110,6 +110,34 @@ def test_data_of_an_earlier_release_with_its_own_address_ignores_the_variables()
 
 
 @isolated
+def test_a_leftover_retention_does_not_apply_to_data_of_an_earlier_release():
+    def retention_hours():
+        resource = {"resource_type": 4, "resource_name": "1", "configuration_keys": ["log.retention.hours"]}
+        with Connection("127.0.0.1:9092") as connection:
+            return connection.call("DescribeConfigs", 4, resources=[resource])["results"][0]["configs"][0]["value"]
+
+    variables = {"KAFKA_LOG_RETENTION_HOURS": "1"}
+    with container(variables | {"MOLDAU_KAFKA_VARIABLES": "false"}):
+        assert retention_hours() == "168"
+    with container(variables):
+        assert retention_hours() == "168" and "all KAFKA_ variables are ignored" in log()
+    Path("moldau-data/kafka-variables").touch()
+    with container(variables):
+        assert retention_hours() == "1"
+
+
+@isolated
+def test_a_mounted_file_of_settings_stops_the_start_even_if_it_is_unreadable():
+    sh("mount -t tmpfs mnt /mnt", "mkdir -p /mnt/shared/config", "touch /mnt/shared/config/server.properties")
+    without_privileges = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"]
+    for path in "/mnt/shared/config/server.properties", "/mnt/shared/config":
+        os.chmod(path, 0)
+        result = subprocess.run([*without_privileges, f"{BUILD}/moldau", "dev", "--kafka-variables"],
+                                capture_output=True, text=True, timeout=scaled(60), check=False)
+        assert result.returncode == 2 and "does not read that file" in result.stderr, result.stderr
+
+
+@isolated
 def test_a_broker_with_only_secured_listeners():
     sh("mount -t tmpfs shm /dev/shm")
     ca = Authority(os.getcwd())

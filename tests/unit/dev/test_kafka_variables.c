@@ -26,11 +26,21 @@ static char *read_file(void *ctx, const char *path)
 	return NULL;
 }
 
+static bool may_exist(void *ctx, const char *path)
+{
+	char *text = read_file(ctx, path);
+	bool exists = text != NULL;
+
+	mem_free(text);
+	return exists;
+}
+
 static bool translate(const char *const *environment)
 {
+	const struct kafka_variables_input input = { environment, own_listeners, read_file, may_exist, NULL };
+
 	kafka_variables_release(&result);
-	bool ok = kafka_variables_read(&(struct kafka_variables_input){ environment, own_listeners, read_file, NULL },
-				       &result);
+	bool ok = kafka_variables_read(&input, &result);
 
 	buf_u8(&result.skipped, 0);
 	cr_assert_null(strstr(result.error, SECRET), "%s", result.error);
@@ -150,6 +160,17 @@ Test(kafka_variables, security_that_cannot_be_honoured)
 	accept_variables(LIST(SASL_LISTENER, "KAFKA_METRIC_REPORTERS=a.B", "KAFKA_SASL_MECHANISM=PLAIN"));
 	files = LIST("/mnt/shared/config/server.properties", "");
 	refuse_variables(LIST("PATH=/bin"), "does not read that file");
+}
+
+Test(kafka_variables, two_variables_for_client_certificates_must_agree)
+{
+	const char *listener = "KAFKA_LISTENERS=SSL://:1", *required = "KAFKA_SSL_CLIENT_AUTH=required";
+
+	accept_variables(LIST(listener, required, "KAFKA_TLS_CLIENT_AUTH=required"));
+	refuse_variables(LIST(listener, required, "KAFKA_TLS_CLIENT_AUTH=none"), "KAFKA_TLS_CLIENT_AUTH contradicts");
+	refuse_variables(LIST(listener, "KAFKA_LISTENER_NAME_SSL_SSL_CLIENT_AUTH=required",
+			      "KAFKA_TLS_SSL_CLIENT_AUTH=requested"),
+			 "KAFKA_TLS_SSL_CLIENT_AUTH contradicts");
 }
 
 Test(kafka_variables, key_stores)

@@ -1,5 +1,6 @@
 /* tls.c - the variables and directories through which Kafka's images find key stores and their passwords. */
 #include "base/mem.h"
+#include "base/strings.h"
 #include "translation.h"
 
 #define SECRETS_DIRECTORY "/etc/kafka/secrets"
@@ -67,14 +68,28 @@ static bool use_bitnami_stores(struct translation *t, bool is_pem)
 	return true;
 }
 
-/* Bitnami's image requires client certificates unless KAFKA_TLS_CLIENT_AUTH says otherwise. */
-static void translate_bitnami_client_auth(struct translation *t, bool has_stores)
+/* VARIABLES-1. Bitnami's variable must not undo the variable of the setting itself, which may be stricter. */
+static bool set_client_auth(struct translation *t, const char *setting, struct variable *variable)
 {
-	const char *client_auth = translation_take(t, "tls.client.auth");
+	const char *given = translation_get(t, setting);
 
-	if (!client_auth && has_stores)
-		client_auth = "required";
-	translation_set(t, "ssl.client.auth", client_auth);
+	if (given && !str_is_nocase(str_of(given), variable->value))
+		return translation_fail(t, "%s contradicts the variable for %s. Remove one of them.", variable->name,
+					setting);
+	variable->is_taken = true;
+	translation_set(t, setting, variable->value);
+	return true;
+}
+
+/* Bitnami's image requires client certificates unless KAFKA_TLS_CLIENT_AUTH says otherwise. */
+static bool translate_bitnami_client_auth(struct translation *t, bool has_stores)
+{
+	struct variable *for_all = translation_find(t, "tls.client.auth");
+
+	if (for_all && !set_client_auth(t, "ssl.client.auth", for_all))
+		return false;
+	if (!for_all && has_stores)
+		translation_set(t, "ssl.client.auth", "required");
 	for (uint32_t i = 0; i < t->variables_n; i++) {
 		struct variable *variable = &t->variables[i];
 		int listener_len = (int)strlen(variable->setting) - (int)strlen("tls..client.auth");
@@ -87,12 +102,14 @@ static void translate_bitnami_client_auth(struct translation *t, bool has_stores
 			continue;
 		char *written = listener_setting_name(listener, NULL, "ssl.client.auth");
 		char *setting = listener_setting_resolve(t, written);
+		bool ok = !setting || set_client_auth(t, setting, variable);
 
-		if (setting)
-			translation_set(t, setting, translation_take(t, variable->setting));
 		mem_free(written);
 		mem_free(setting);
+		if (!ok)
+			return false;
 	}
+	return true;
 }
 
 static bool translate_bitnami_tls(struct translation *t)
@@ -111,7 +128,8 @@ static bool translate_bitnami_tls(struct translation *t)
 		translation_set(t, "ssl.truststore.password", password);
 	}
 	mem_free(password);
-	translate_bitnami_client_auth(t, use_bitnami_stores(t, is_pem));
+	if (!translate_bitnami_client_auth(t, use_bitnami_stores(t, is_pem)))
+		return false;
 	translation_set(t, "ssl.truststore.location", translation_take(t, "tls.truststore.file"));
 	return true;
 }

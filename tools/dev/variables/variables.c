@@ -69,17 +69,14 @@ static bool is_listed(const char *const *list, struct str setting)
 	return false;
 }
 
-/* VARIABLES-1. Such a file may have security settings. */
+/* VARIABLES-1. Such a file may have security settings, especially if only its owner can read it. */
 static bool check_no_mounted_file(struct translation *t)
 {
 	for (const char *const *path = mounted_files; *path; path++) {
-		char *text = t->input->read_file(t->input->ctx, *path);
-
-		if (!text)
+		if (!t->input->may_exist(t->input->ctx, *path))
 			continue;
-		mem_free(text);
-		return translation_fail(t, "%s is mounted, but Moldau does not read that file. Give its settings as "
-					   "variables, and remove the mount.",
+		return translation_fail(t, "%s or its directory is mounted, but Moldau does not read that file. Give "
+					   "its settings as variables, and remove the mount.",
 					*path);
 	}
 	return true;

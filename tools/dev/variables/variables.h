@@ -2,7 +2,7 @@
  * variables.h - translates the environment variables of Kafka's container images into the settings of one broker.
  *
  * It follows the images of Apache Kafka, Confluent, Bitnami and wurstmeister. It makes no system calls: files are read
- * through the input's callback.
+ * through the input's callbacks.
  *
  * Invariants:
  *   VARIABLES-1 a security setting is either in effect, or the translation fails. Only a setting that protects nothing
@@ -26,6 +26,8 @@ struct kafka_variables_input {
 	const struct properties *own_listeners;
 	/* Returns a file's text (mem_free), or NULL if it cannot be read. */
 	char *(*read_file)(void *ctx, const char *path);
+	/* False only if the file is known to be absent. */
+	bool (*may_exist)(void *ctx, const char *path);
 	void *ctx;
 };
 
