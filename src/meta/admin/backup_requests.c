@@ -200,14 +200,33 @@ bool control_keeps_deleted_logs(const struct meta *m, const struct conf *conf)
 	return meta_backup_keeps_deleted(m) && conf_int(conf, "backup.wait.max.ms") > 0;
 }
 
+/*
+ * Only a round tells the backup that a take-back has renamed a topic. If the kept topic is deleted before the next
+ * round, its backup would stay under the former name, and could not be erased by the name that the operator knows.
+ */
+static void note_new_name(struct control *x, const struct meta_topic *t, const struct meta_backup_node *node)
+{
+	struct backup_topic topic;
+	struct buf value;
+
+	if (!meta_backup_decode(node, &wire_backup_topic, x->arena, &topic) || str_is(topic.name, t->name))
+		return;
+	topic.name = str_of(t->name);
+	topic.former_name = meta_former_name(t);
+	meta_put_backup(&value, &wire_backup_topic, &topic);
+	control_op(x, META_SET, copy_path(x, node), &value, node->version);
+}
+
 void control_keep_logs_for_backup(struct control *x, const struct meta_topic *t)
 {
 	const struct meta_backup_node *node = meta_backup_node(x->m, BACKUP_TOPICS, &t->id, -1);
 	struct backup_topic topic;
 	struct buf value;
 
-	if (!control_keeps_deleted_logs(x->m, x->conf))
+	if (!control_keeps_deleted_logs(x->m, x->conf)) {
+		note_new_name(x, t, node);
 		return;
+	}
 	/* All that a topic has while it is being restored is in the store. */
 	if (t->parts_n == 0 || topic_is_restoring(t->mirror) || meta_topic_internal(str_of(t->name)))
 		return;
