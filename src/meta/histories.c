@@ -134,7 +134,7 @@ bool histories_have_name(const struct meta *m, struct str name)
 	uint32_t checksum = checksum_of(name);
 
 	for (uint32_t i = 0; i < m->histories.n; i++)
-		if (m->histories.v[i].name_checksum == checksum)
+		if (m->histories.v[i].name_checksum == checksum && !uuid_is_zero(&m->histories.v[i].topic_id))
 			return true;
 	return false;
 }
@@ -174,8 +174,8 @@ void histories_end(struct control *x, const struct meta_topic *const *topics, ui
 {
 	const struct meta_histories *recorded = &x->m->histories;
 
-	/* An earlier release creates every topic at epoch 0, so a recorded range could include a later topic's. */
-	if (n == 0 || meta_level(x->m) < META_LEVEL_HISTORIES)
+	/* A cluster below that level cannot restore, and creates every topic at epoch 0. */
+	if (n == 0 || meta_level(x->m) < META_LEVEL_BACKUPS)
 		return;
 	must(x->topics_touched);
 	uint32_t first_kept = n > HISTORIES_MAX ? n - HISTORIES_MAX : 0;
@@ -185,8 +185,11 @@ void histories_end(struct control *x, const struct meta_topic *const *topics, ui
 	for (; length < recorded->n; length++)
 		histories[length] = recorded->v[length];
 	for (uint32_t i = first_kept; i < n; i++) {
-		const struct topic_history ended = history_of_topic(topics[i]);
+		struct topic_history ended = history_of_topic(topics[i]);
 
+		/* Below that level the next topic begins at 0, so this range could include its epochs. */
+		if (meta_level(x->m) < META_LEVEL_HISTORIES)
+			ended.topic_id = (struct uuid){ { 0 } };
 		length = make_room_for_name(histories, length, ended.name_checksum);
 		histories[length++] = ended;
 	}

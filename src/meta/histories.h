@@ -5,7 +5,7 @@
  * whose epoch is lower than one that they have seen, and a consumer's epoch is the only evidence of which records it
  * has read. So the cluster records the epochs of each topic that loses its name, and the next topic begins above them.
  *
- *   /config/topic-histories   [1, histories], oldest first; from feature level 10
+ *   /config/topic-histories   [1, histories], oldest first; earlier releases ignore it
  *   history                   the members of struct topic_history, big-endian
  */
 #ifndef META_HISTORIES_H
@@ -22,7 +22,7 @@ struct control;
 /* The leader epochs that one topic has had under one name, since its creation or its last accepted loss. */
 struct topic_history {
 	uint32_t name_checksum;		/* two names with one checksum share their epochs, which does no harm */
-	struct uuid topic_id;
+	struct uuid topic_id;		/* zero: it ended below feature level 10, and only last_epoch counts */
 	int32_t first_epoch;		/* -1: the topic has not recorded it */
 	int32_t last_epoch;
 };
@@ -44,7 +44,7 @@ int histories_apply(struct meta *m, const struct meta_change *c) MUST_CHECK;
 struct topic_history history_of_topic(const struct meta_topic *t);
 /* The highest leader epoch that the name is known to have had, also in an existing topic. -1: none is known. */
 int32_t histories_last_epoch(const struct meta *m, struct str name);
-/* Whether a topic is recorded as having lost this name. */
+/* Whether a topic has lost this name from feature level 10 on. */
 bool histories_have_name(const struct meta *m, struct str name);
 /* The latest ended history of the name that includes such a restore point. NULL: none is recorded. */
 const struct topic_history *histories_find(const struct meta *m, struct str name, const struct uuid *topic_id,

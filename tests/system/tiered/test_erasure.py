@@ -104,6 +104,16 @@ def test_an_unrelated_topic_that_had_the_name_does_not_fail_an_erasure(tiered, t
         assert not is_stored(cluster, b"bad payload") and is_stored(cluster, b"trial")
 
 
+def test_a_kept_topic_that_is_deleted_before_the_next_round_is_erased_by_its_own_name(tiered):
+    cluster, right, _ = with_bad_record(tiered, settings=FAST | {"backup.wait.max.ms": 0})
+    cluster.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=0")
+    cluster.moldau(*BACK, "--at", right)
+    cluster.moldau("topics", "delete", "kept")
+    cluster.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=400")
+    wait_backed_up(cluster)
+    assert as_json(cluster, *DELETE, "kept", "--erase", "--yes")["deleted"] and not is_stored(cluster, b"bad payload")
+
+
 def test_an_erased_point_is_not_called_damaged(tiered):
     cluster, right, _ = with_bad_record(tiered)
     cluster.moldau(*BACK, "--at", right)

@@ -8,10 +8,12 @@ from harness.kafka_schema import Connection
 from harness.tiered.backups import FAST, produce, wait_backed_up
 from harness.tiered.restores import (
     BACK,
+    delete_orders,
     epoch_end,
     leader_epoch,
     leader_epochs,
     now,
+    topic_id,
     values,
     with_bad_record,
 )
@@ -106,6 +108,24 @@ def test_restores_are_told_apart_while_their_epochs_are_ahead_of_the_clock(tiere
     cluster.moldau("topics", "restore", "orders")
     assert values(cluster, "orders")[-1] == b"unseen" and leader_epoch(cluster) > between_epoch
     assert (epoch_end(cluster, between_epoch), epoch_end(cluster, backed_up_epoch)) == (0, 4)
+
+
+def test_a_consumer_of_an_interim_topic_gets_the_tiered_records_of_the_restored_one(tiered):
+    cluster = tiered(settings=FAST)
+    cluster.create_tiered_topic("orders", replicas=1)
+    produce(cluster, "orders", [b"%03d" % i * 7000 for i in range(200)])
+    wait_for("an upload", lambda: [path for path in cluster.objects(".segment") if "/backup/" not in path], 60)
+    wait_backed_up(cluster)
+    original_id = topic_id(cluster, "orders")
+    delete_orders(cluster)
+    wait_backed_up(cluster)
+    before_interim = now()
+    cluster.create_topic("orders", partitions=1)
+    interim_epoch = leader_epoch(cluster)
+    cluster.moldau("topics", "delete", "orders")
+    cluster.moldau("topics", "restore", "orders", "--at", before_interim)
+    assert topic_id(cluster, "orders") == original_id
+    assert (epoch_end(cluster, interim_epoch), epoch_end(cluster, 0)) == (0, 200)
 
 
 def test_a_position_survives_an_election_that_the_backup_has_not_seen(tiered):

@@ -54,15 +54,19 @@ Test(histories, a_name_continues_above_its_highest_partition_and_other_names_beg
 	close_bed(&b);
 }
 
-Test(histories, nothing_changes_before_the_upgrade_is_finalized)
+Test(histories, only_restores_go_by_the_last_epoch_before_the_upgrade_is_finalized)
 {
 	struct bed b;
 
 	open_at_level(&b, META_LEVEL_GATES);
 	(void)create_one(&b, "orders", 1);
+	elect(&b, "orders", 0, 7);
+	const struct uuid id = meta_topic(b.m, STR("orders"))->id;
+
 	delete_one(&b, "orders");
 	cr_assert_eq(create_one(&b, "orders", 1), 0);
-	cr_assert_not(b.m->histories.present);
+	cr_assert_eq(histories_last_epoch(b.m, STR("orders")), 7);
+	cr_assert(!histories_have_name(b.m, STR("orders")) && !histories_find(b.m, STR("orders"), &id, 7));
 	cr_assert_not(meta_origin_is_recorded(&meta_topic(b.m, STR("orders"))->origin));
 	close_bed(&b);
 }

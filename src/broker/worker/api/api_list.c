@@ -702,6 +702,26 @@ static int32_t translate_epoch(const struct image_topic *topic, int32_t epoch)
 	return epoch;
 }
 
+/*
+ * A tiered topic that is restored with its id keeps the old epochs of its tiered records. The epoch of a topic that had
+ * the name in between would end where those end, and its consumer would skip them (EPOCH-2).
+ */
+static bool is_epoch_of_other_topic(const struct image_topic *topic, int32_t epoch, const struct part_epoch_end *end)
+{
+	return topic->origin.restored_ms > 0 && epoch < topic->origin.first_epoch && end->epoch != epoch;
+}
+
+static void end_at_log_start(struct worker *w, const struct api_place *place, epoch_answer *a)
+{
+	struct part_view view;
+	int err = part_view(w->env->table, place->part.slot, &place->topic.id, a->partition, &view);
+
+	if (err == OK)
+		a->end_offset = view.log_start;
+	else
+		a->error_code = api_part_error(w, place->part.slot, err);
+}
+
 static void epoch_end(struct req *q, bool for_consumer, struct str topic,
 		      const struct offset_for_leader_epoch_request_offset_for_leader_partition *p,
 		      epoch_answer *a)
@@ -728,9 +748,15 @@ static void epoch_end(struct req *q, bool for_consumer, struct str topic,
 	}
 	a->leader_epoch = epoch != p->leader_epoch && end.epoch >= 0 ? p->leader_epoch : end.epoch;
 	a->end_offset = end.end_offset;
+	if (!for_consumer || end.epoch < 0)
+		return;
+	int64_t restored_end = image_restored_end(&place.topic, p->partition, p->leader_epoch);
+
 	/* EPOCH-2: restored records have new epochs, so the consumer would go back to the first one of them. */
-	if (for_consumer && end.epoch >= 0)
-		a->end_offset = max(end.end_offset, image_restored_end(&place.topic, p->partition, p->leader_epoch));
+	if (restored_end >= 0)
+		a->end_offset = max(end.end_offset, restored_end);
+	else if (is_epoch_of_other_topic(&place.topic, epoch, &end))
+		end_at_log_start(w, &place, a);
 }
 
 void api_offset_for_leader_epoch(struct req *q)
