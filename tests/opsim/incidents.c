@@ -197,7 +197,7 @@ void incidents_open(uint64_t seed)
 	w.is_kubernetes = incident->is_on_kubernetes;
 	w.old_image = w.has_backup = w.balances = w.has_pattern = w.fills_volumes = false;
 	w.published_ports = 0;
-	/* The pods of two machines are removed up to a minute apart, which the wait must cover for one cause to show. */
+	/* The pods of two machines are removed up to a minute apart, and the wait must be longer than that. */
 	w.lost_machine_ms = incident->begin == fail_switch ? 3 * MINUTE : 20 * SECOND;
 }
 
