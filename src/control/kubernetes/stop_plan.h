@@ -122,6 +122,9 @@ static inline bool plan_holds_budget(const struct node *node, enum node_kind kin
 	/* The budget counts its pod. But once that is ready, the cloud would go on to the next only copy. */
 	if (node->kind == kind)
 		return node->has_left_only_copy;
+	/* Its pod has a machine, so no drain of that machine is waiting to finish. */
+	if (node->process.is_unmounted)
+		return true;
 	if (node->stranded_ms > 0)
 		return !plan_has_pod_on(node->cluster, kind, node_get_machine(node));
 	if (node_get_stranded_volume(node) == 0)

@@ -80,6 +80,15 @@ Test(machines, a_stranded_node_holds_the_next_drain_but_not_its_own)
 	cr_assert(plan_holds_budget(broker, NODE_QUORUM));
 }
 
+Test(machines, an_unmounted_node_holds_every_drain)
+{
+	struct node *broker = cluster_find_node(make_cluster("abcabc"), NODE_BROKER, 1);
+
+	broker->stranded_ms = 1;
+	broker->process.is_unmounted = true;
+	cr_assert(plan_holds_budget(broker, NODE_QUORUM));
+}
+
 Test(machines, an_only_copy_on_a_lost_machine_holds_the_drains_of_brokers)
 {
 	struct node *broker = cluster_find_node(make_cluster("abcabc"), NODE_BROKER, 1);
