@@ -59,6 +59,7 @@ struct backup_partition {		/* one that this broker leads */
 	int64_t stored_round;		/* below the cut's: an upload is due */
 	int64_t progress_ms;		/* monotonic, of that upload */
 	bool is_slow;			/* it has missed a round, or stores all of the log */
+	bool is_useless;		/* its topic is deleted, and its log ends before its tier does */
 	struct pacer_backlog backlog;	/* of its uploads */
 
 	/* The last index that this leader has stored: */

@@ -247,6 +247,12 @@ static void collect_entries(struct tier *t)
 		const struct backup_partition *p = backup_led(t, i);
 		struct backup_entries_entry entry = p->entry;
 
+		/*
+		 * After a restore of the quorum or a loss, a log can end before its tier. Once the topic is deleted,
+		 * nothing repairs that, and the upload would keep every point incomplete. Such a log counts as lost.
+		 */
+		if (p->is_useless)
+			continue;
 		entry.topic_id = p->replica.topic_id;
 		entry.partition = p->replica.partition;
 		entry.leader_epoch = p->replica.leader_epoch;

@@ -525,6 +525,7 @@ static void plan_upload(struct tier_job *job)
 		is_planned = try_plan(u);
 	}
 	if (!is_planned) {
+		backup_partition_of(job)->is_useless = u->is_deleted && job->node.end > job->view.end;
 		tier_job_end(job, E_AGAIN);
 		return;
 	}
