@@ -220,13 +220,20 @@ void tier_job_as_owner(struct tier_job *job, tier_step *next)
 
 bool tier_job_repeats_load(struct tier_job *job, tier_step *again)
 {
-	job->load_attempts++;
-	if (job->err != OK && job->load_attempts < TIER_LOST_AFTER) {
+	struct tier_load_failures *failures = &job->load_failures;
+	bool is_bad = tier_is_bad_object(job->err);
+
+	/* A request that fails says nothing about the object, so it must not count towards calling it damaged. */
+	if (is_bad)
+		failures->bad_objects++;
+	else if (job->err != OK)
+		failures->requests++;
+	if (job->err != OK && failures->bad_objects < TIER_LOST_AFTER && failures->requests < TIER_LOST_AFTER) {
 		tier_job_sleep(job, LOAD_RETRY_US, again);
 		return true;
 	}
-	job->load_attempts = 0;
-	if (job->err == OK || tier_is_bad_object(job->err))
+	*failures = (struct tier_load_failures){ 0 };
+	if (job->err == OK || is_bad)
 		return false;
 	tier_job_end(job, job->err);
 	return true;

@@ -37,6 +37,10 @@ struct tier_frame {			/* the first member of a call's state */
 	tier_step *next, *release;
 };
 
+struct tier_load_failures {		/* of one load */
+	uint32_t bad_objects, requests;
+};
+
 struct tier_job {
 	const struct tier_job_type *type;
 	struct tier *t;
@@ -62,7 +66,7 @@ struct tier_job {
 	bool cancelled, had_lease;
 	int tolerated, err;		/* one error with which the next step runs all the same; what it was */
 	const char *reason, *hint;	/* of a failure that is not the store's */
-	uint32_t load_attempts;
+	struct tier_load_failures load_failures;
 	struct coroutine *coroutine;	/* these three are for steps/await.c */
 	bool may_continue, is_ending;
 

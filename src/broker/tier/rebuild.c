@@ -393,7 +393,7 @@ static void add_manifest(struct tier_job *job)
 			b->deleted_end = m->start;
 	}
 	b->manifests_n--;
-	job->load_attempts = 0;
+	job->load_failures = (struct tier_load_failures){ 0 };
 	load_manifest(job);
 }
 

@@ -46,7 +46,7 @@ static bool has_failed(struct tier_job *job, tier_step *again)
 {
 	if (tier_job_repeats_bad_download(job, again))
 		return true;
-	job->load_attempts = 0;
+	job->load_failures = (struct tier_load_failures){ 0 };
 	if (job->err != OK)
 		conclude(job, TIER_UNREADABLE);
 	return job->err != OK;
