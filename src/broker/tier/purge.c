@@ -102,7 +102,7 @@ static bool is_another_topic(const struct tier_job *job, struct bytes value)
 	int64_t format = mp_int(&r);
 	struct bytes id = mp_bin(&r);
 
-	if (format < META_FORMAT || format > META_TOPIC_FORMAT_ORIGIN)
+	if (format < META_FORMAT || format > META_TOPIC_FORMAT_CREATED)
 		return false;
 	return mp_ok(&r) && id.len == sizeof job->topic_id.b &&
 	       memcmp(id.p, job->topic_id.b, sizeof job->topic_id.b) != 0;

@@ -48,6 +48,7 @@ for line in sys.stdin:
 """
 # It is in no group, so nothing but the brokers' responses moves its position. It ends at the value "last".
 PRINTING_CONSUMER = """
+import time
 from confluent_kafka import Consumer, TopicPartition
 consumer = Consumer(%r | {"group.id": "unused", "enable.auto.commit": False, "auto.offset.reset": "earliest",
                           "topic.metadata.refresh.interval.ms": 500})

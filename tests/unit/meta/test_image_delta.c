@@ -275,7 +275,7 @@ Test(origin, a_node_gives_it_back_and_a_truncated_one_is_refused)
 		for (size_t i = 0; i < sizeof ends; i++)
 			ends[i] = (uint8_t)rng_next(&rng);
 		origin.facts.first_epoch = 1 + round;
-		origin.facts.pad = 0;
+		origin.facts.is_created = round % 3 == 0;
 		meta_put_mirror_topic(&value, &(struct uuid){ { 1 } }, 4, round % 2 ? "t+id" : NULL, &origin,
 				      (struct topic_mirror){ 0 });
 		struct meta_change change = { .path = STR("/topics/t"), .value = { value.p, 1 } };
