@@ -448,9 +448,11 @@ def test_a_first_backup_is_incomplete_and_not_damaged(tiered):
     cluster.create_topic("early")
     produce(cluster, "early", [b"payload"])
     wait_backed_up(cluster)
-    cluster.create_topic("orders", configs={"backup.enable": "false"})
+    # A round that found the topic empty would already complete its first backup.
+    cluster.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=0")
+    cluster.create_topic("orders")
     produce(cluster, "orders", [os.urandom(500_000) for _ in range(8)])
-    cluster.moldau("configs", "set", "--topic", "orders", "backup.enable=true")
+    cluster.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=400")
     verify = "backup", "verify", *store_of(cluster)
     result = wait_for("a point without the topic", lambda: (r := as_json(cluster, *verify))["faults"] and r, 60)
     assert (result["ok"], result["state"]) == (False, "incomplete")
