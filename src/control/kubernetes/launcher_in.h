@@ -175,7 +175,7 @@ void kubernetes_observe_machine(struct launcher *l, struct node *node, const jso
 int kubernetes_run_placeholder(struct kube_objects *objects, json_t *manifest, bool must_run, char *why);
 /* OK once the StatefulSet of this name and its pod are gone. */
 int kubernetes_remove_placeholder(struct kube_objects *objects, const char *name, char *why);
-/* Whether a placeholder has waited for too long on this bound claim. The caller clears *since_ms when it runs. */
+/* Whether a placeholder has waited for too long on this claim's machine. The caller clears *since_ms when it runs. */
 bool kubernetes_is_place_unusable(uint64_t *since_ms, const json_t *claim);
 /* LOST-7. result is that of running a pinned placeholder, and stays OK only once that has run for long enough. */
 int kubernetes_confirm_unmounted(const struct control *control, uint64_t *since_ms, int result, char *why);

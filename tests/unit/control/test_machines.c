@@ -1,6 +1,7 @@
 /* test_machines.c - which machines a cluster can lose, and when the next one may be drained. */
 #include <criterion/criterion.h>
 
+#include "control/kubernetes/launcher_in.h"
 #include "control/kubernetes/pod_status.h"
 #include "control/kubernetes/stop_plan.h"
 #include "control/launcher/launcher.h"
@@ -132,6 +133,41 @@ Test(machines, health_warns_of_local_volumes_that_cannot_be_copied_in_time)
 	cr_assert_str_eq(text, "the machine of broker-1 has more than the 360 GB that 100 MB/s copy in 3600 s");
 	cluster_find_node(cluster, NODE_BROKER, 1)->process.has_local_volume = false;
 	cr_assert_not(is_at_risk(cluster));
+}
+
+static bool looks_local(const char *provisioner, const char *class)
+{
+	json_t *claim = json_pack("{s:{s:{s:s*}}, s:{s:s}}", "metadata", "annotations",
+				  "volume.kubernetes.io/storage-provisioner", provisioner, "spec",
+				  "storageClassName", class);
+	bool result = claim_looks_local(claim);
+
+	json_decref(claim);
+	return result;
+}
+
+Test(machines, the_clouds_local_disks_and_network_volumes_are_told_apart_by_their_names)
+{
+	cr_assert(looks_local("containerstorage.csi.azure.com", "acstor-ephemeraldisk-nvme"));
+	cr_assert(looks_local("rancher.io/local-path", "standard"));
+	cr_assert(looks_local(NULL, "static"));
+	cr_assert_not(looks_local("ebs.csi.aws.com", "gp3-local-zone"));
+	cr_assert_not(looks_local("disk.csi.azure.com", "locally-redundant"));
+	cr_assert_not(looks_local("rbd.csi.ceph.com", "fast"));
+}
+
+Test(machines, a_claim_that_its_selected_machine_never_provides_is_given_up)
+{
+	json_t *claim = json_pack("{s:{s:{}}}", "metadata", "annotations");
+	uint64_t since_ms = 0;
+
+	cr_assert(!kubernetes_is_place_unusable(&since_ms, claim) && since_ms == 0, "any machine may still take it");
+	json_object_set_new(json_object_get(json_object_get(claim, "metadata"), "annotations"),
+			    "volume.kubernetes.io/selected-node", json_string("a"));
+	cr_assert_not(kubernetes_is_place_unusable(&since_ms, claim));
+	since_ms -= 600000;
+	cr_assert(kubernetes_is_place_unusable(&since_ms, claim));
+	json_decref(claim);
 }
 
 static bool blocks_drain(const char *annotation, const char *value)

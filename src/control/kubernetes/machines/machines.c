@@ -154,18 +154,27 @@ bool claim_has_provisioner(const json_t *claim)
 	return find_provisioner(claim) != NULL;
 }
 
-/* A claim does not say where its volume is, but static volumes and those with such names are local as a rule. */
-static bool looks_local(const json_t *claim)
+static bool has_any_word(const char *name, const char *const *words)
 {
-	static const char *const signs[] = { "local", "hostpath", "lvm", "zfs.csi", "directpv" };
+	for (; *words; words++)
+		if (strstr(name, *words))
+			return true;
+	return false;
+}
+
+bool claim_looks_local(const json_t *claim)
+{
+	static const char *const network_drivers[] = { "ebs.csi", "aws-ebs", "pd.csi", "gce-pd", "disk.csi", NULL };
+	static const char *const signs[] = { "local", "hostpath", "lvm", "zfs.csi", "directpv",
+					     "nvme",  "ephemeral", "rawfile", NULL };
 	const char *provisioner = find_provisioner(claim), *class = record_text(claim, "spec.storageClassName");
 
 	if (!provisioner)
 		return true;
-	for (size_t i = 0; i < sizeof signs / sizeof signs[0]; i++)
-		if (strstr(provisioner, signs[i]) || strstr(class, signs[i]))
-			return true;
-	return false;
+	/* Their classes have names such as gp3-local-zone and locally-redundant. */
+	if (has_any_word(provisioner, network_drivers))
+		return false;
+	return has_any_word(provisioner, signs) || has_any_word(class, signs);
 }
 
 enum volume_kind machine_watch_classify_volume(const struct machine_watch *watch, const json_t *claim,
@@ -178,7 +187,7 @@ enum volume_kind machine_watch_classify_volume(const struct machine_watch *watch
 	if (json_is_null(volume))
 		return VOLUME_KIND_DELETED;
 	if (json_is_false(volume))
-		return looks_local(claim) ? VOLUME_KIND_LOCAL : VOLUME_KIND_NETWORK;
+		return claim_looks_local(claim) ? VOLUME_KIND_LOCAL : VOLUME_KIND_NETWORK;
 	return is_local(volume, machine) ? VOLUME_KIND_LOCAL : VOLUME_KIND_NETWORK;
 }
 

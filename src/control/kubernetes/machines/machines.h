@@ -33,5 +33,7 @@ const char *machine_watch_find_label(const struct machine_watch *watch, const ch
 bool machine_watch_is_deleted(const struct machine_watch *watch, const json_t *claim);
 /* Whether its volume was made for this claim. Any other is static, and may never be free again once it is released. */
 bool claim_has_provisioner(const json_t *claim);
+/* For a volume that may not be read. A static volume counts as local; any other goes by its driver and its class. */
+bool claim_looks_local(const json_t *claim);
 
 #endif

@@ -96,10 +96,18 @@ int kubernetes_run_placeholder(struct kube_objects *objects, json_t *manifest, b
 	return E_AGAIN;
 }
 
-/* The machine of the new volume may have failed too, or have got a peer. */
+/* The scheduler considers no other machine once it has selected one for a claim, even if that provides no volume. */
+static bool is_tied_to_machine(const json_t *claim)
+{
+	if (record_get(claim, "spec.volumeName"))
+		return true;
+	return json_object_get(record_get(claim, "metadata.annotations"), "volume.kubernetes.io/selected-node") != NULL;
+}
+
+/* The machine of the new volume may have failed too, have been drained, or have got a peer. */
 bool kubernetes_is_place_unusable(uint64_t *since_ms, const json_t *claim)
 {
-	if (!record_get(claim, "spec.volumeName")) {
+	if (!is_tied_to_machine(claim)) {
 		*since_ms = 0;
 		return false;
 	}

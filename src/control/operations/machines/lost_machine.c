@@ -66,6 +66,9 @@ static bool is_needed(const struct node *node)
 	/* A cluster's only broker has no peer to copy from, so a move would only take it away from its data. */
 	if (cluster_count_brokers(node->cluster) == 1 || mutant(WAITS_FOR_SINGLE_REPLICA))
 		return replicas.needed > 0;
+	/* The mount may only be slow, as during a repair of the file system. An only replica would be left behind. */
+	if (node->process.is_unmounted)
+		return replicas.needed > 0;
 	/* Two brokers whose machines are deleted would wait for each other until the last replica is deleted too. */
 	if (node->process.is_machine_deleted)
 		return replicas.not_elsewhere > replicas.offline_single;

@@ -16,6 +16,7 @@
  * LOST-7  An unmounted node, whose machine may have come back with blank disks, counts as stranded too. But a missing
  *         Secret, a wrong image or a broken network keep a pod from starting just as well. So its new volume is on the
  *         same machine, and it keeps the old one until a pod that differs only in its volume has run there for a while.
+ *         It also keeps a volume that has the only replica of a partition.
  *
  * The record of a node has `machine`, on which it last was, and `strandedVolume`, the number of that old volume. If
  * the new machine is lost too before LOST-4 holds, all volumes from that number on are old ones. Those up to
