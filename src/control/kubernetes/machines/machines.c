@@ -166,7 +166,7 @@ bool claim_looks_local(const json_t *claim)
 {
 	static const char *const network_drivers[] = { "ebs.csi", "aws-ebs", "pd.csi", "gce-pd", "disk.csi", NULL };
 	static const char *const signs[] = { "local", "hostpath", "lvm", "zfs.csi", "directpv",
-					     "nvme",  "ephemeral", "rawfile", NULL };
+					     "nvme", "ephemeral", "rawfile", NULL };
 	const char *provisioner = find_provisioner(claim), *class = record_text(claim, "spec.storageClassName");
 
 	if (!provisioner)
