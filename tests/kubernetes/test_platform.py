@@ -3,6 +3,7 @@
 The tests run in order, and leave the installation as they found it.
 """
 
+import contextlib
 import json
 import os
 import signal
@@ -93,7 +94,13 @@ def test_the_chart_renders_the_same_twice_and_its_certificate_has_the_full_name(
     assert first == second and b"PRIVATE KEY" not in first and b"kind: Secret" not in first
     assert "PRIVATE KEY" not in site.secret("moldau-api-tls")["tls.crt"]
     context = ssl.create_default_context(cafile="api-ca.pem")
-    with socket.create_connection(("moldau.moldau.svc", 9080), 30) as plain:
+
+    def connect():
+        """kube-proxy learns of the ready pod a moment after Helm does."""
+        with contextlib.suppress(ConnectionRefusedError):
+            return socket.create_connection(("moldau.moldau.svc", 9080), 30)
+
+    with site.wait("the service has an endpoint", connect) as plain:
         context.wrap_socket(plain, server_hostname="moldau.moldau.svc.cluster.local").close()
 
 
