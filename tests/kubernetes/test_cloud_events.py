@@ -5,6 +5,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from confluent_kafka.admin import AdminClient, NewTopic
 
 from chart import MOLDAU
 from harness.control_plane import OFFLINE_AWS
@@ -24,6 +25,10 @@ def volumes_of(pool):
                if pod["metadata"]["labels"].get("moldau/role") != "placeholder" for volume in pod["spec"]["volumes"]}
     return {claim["spec"].get("volumeName") for claim in pool.objects("persistentvolumeclaims")
             if claim["metadata"]["name"] in mounted}
+
+
+def claims_of(pod):
+    return [volume["persistentVolumeClaim"] for volume in pod["spec"]["volumes"] if "persistentVolumeClaim" in volume]
 
 
 def placeholders_of(pool):
@@ -63,6 +68,26 @@ def test_a_reimaged_machine_gets_new_volumes_and_one_that_starts_no_pod_keeps_it
         pool.wait_until_redundant(cluster)
         assert before - volumes_of(pool) == before & erased and len(before & erased) == 3
         load.verify()
+        cluster.delete()
+
+
+def test_a_broker_keeps_a_volume_that_does_not_mount_if_it_has_the_only_replica_of_a_partition(site):
+    with own_pool(site, "unmounted", ZONES) as pool:
+        pool.helm("install", "--create-namespace", "--wait", "--set", f"storageClass=local,{SHORT_WAIT}")
+        cluster = pool.connect().create("shop").wait_until_well()
+        admin = AdminClient({"bootstrap.servers": cluster.bootstrap(), "log_level": 0})
+        topic = NewTopic("single", 1, replica_assignment=[[1]],
+                         config={"min.insync.replicas": "1", "unclean.leader.election.enable": "true"})
+        admin.create_topics([topic])["single"].result(60)
+        machine, claims = cluster.pod("broker-1")["spec"]["nodeName"], claims_of(cluster.pod("broker-1"))
+
+        pool.drain(machine)
+        site.machines.reimage(machine)
+        kubectl("uncordon", machine)
+        cluster.wait_for_operation("UPDATE_COMPLETE", "quorum-1", "the old one does not mount")
+        time.sleep(WAIT_S)      # for a wrong replacement to show
+        assert "too few copies" in problems_of(cluster)["node_waits"]
+        assert claims_of(cluster.pod("broker-1")) == claims
         cluster.delete()
 
 
