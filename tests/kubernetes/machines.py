@@ -41,7 +41,7 @@ class Machines(threading.Thread):
         os.mkdir("logs")
         kube.call("POST", "storageclasses", {
             "metadata": {"name": "standard", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}},
-            "provisioner": "test/directory", "volumeBindingMode": "WaitForFirstConsumer", "allowVolumeExpansion": True})
+            "provisioner": "test/ebs.csi", "volumeBindingMode": "WaitForFirstConsumer", "allowVolumeExpansion": True})
         for name, zone in list(self.zones.items()):
             self.add(name, zone)
         self.start()

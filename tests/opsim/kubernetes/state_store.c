@@ -73,13 +73,14 @@ static void set_pod(int index, enum store_pod state)
 static void make_claim(int index, int host)
 {
 	char name[32];
+	const char *driver = cloud.has_network_volumes ? "ebs.csi.aws.com" : "driver";
 
 	snprintf(name, sizeof name, "data-sim-store-%d", index);
 	nodes[index].host = host;
 	nodes[index].is_erased = false;
 	api_publish(STORE_CLAIMS, name,
 		    json_pack("{s:{s:{s:s*}}, s:{s:s, s:o}}", "metadata", "annotations", PROVISIONER,
-			      has_static_volumes ? NULL : "driver",
+			      has_static_volumes ? NULL : driver,
 			      "spec", "storageClassName", cloud.has_network_volumes ? "standard" : "local",
 			      "volumeName", json_sprintf("%s-%d", w.has_cloud ? "disk" : "system", host)));
 }

@@ -135,12 +135,12 @@ Test(machines, health_warns_of_local_volumes_that_cannot_be_copied_in_time)
 	cr_assert_not(is_at_risk(cluster));
 }
 
-static bool looks_local(const char *provisioner, const char *class)
+static enum volume_kind guess_kind(const char *provisioner, const char *class)
 {
 	json_t *claim = json_pack("{s:{s:{s:s*}}, s:{s:s}}", "metadata", "annotations",
 				  "volume.kubernetes.io/storage-provisioner", provisioner, "spec",
 				  "storageClassName", class);
-	bool result = claim_looks_local(claim);
+	enum volume_kind result = claim_guess_volume_kind(claim);
 
 	json_decref(claim);
 	return result;
@@ -148,12 +148,12 @@ static bool looks_local(const char *provisioner, const char *class)
 
 Test(machines, the_clouds_local_disks_and_network_volumes_are_told_apart_by_their_names)
 {
-	cr_assert(looks_local("containerstorage.csi.azure.com", "acstor-ephemeraldisk-nvme"));
-	cr_assert(looks_local("rancher.io/local-path", "standard"));
-	cr_assert(looks_local(NULL, "static"));
-	cr_assert_not(looks_local("ebs.csi.aws.com", "gp3-local-zone"));
-	cr_assert_not(looks_local("disk.csi.azure.com", "locally-redundant"));
-	cr_assert_not(looks_local("rbd.csi.ceph.com", "fast"));
+	cr_assert_eq(guess_kind("containerstorage.csi.azure.com", "acstor-ephemeraldisk-nvme"), VOLUME_KIND_LOCAL);
+	cr_assert_eq(guess_kind("rancher.io/local-path", "standard"), VOLUME_KIND_LOCAL);
+	cr_assert_eq(guess_kind(NULL, "static"), VOLUME_KIND_LOCAL);
+	cr_assert_eq(guess_kind("ebs.csi.aws.com", "gp3-local-zone"), VOLUME_KIND_NETWORK);
+	cr_assert_eq(guess_kind("disk.csi.azure.com", "locally-redundant"), VOLUME_KIND_NETWORK);
+	cr_assert_eq(guess_kind("rbd.csi.ceph.com", "fast"), VOLUME_KIND_EITHER);
 }
 
 Test(machines, a_claim_that_its_selected_machine_never_provides_is_given_up)

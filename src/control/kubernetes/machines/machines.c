@@ -162,7 +162,7 @@ static bool has_any_word(const char *name, const char *const *words)
 	return false;
 }
 
-bool claim_looks_local(const json_t *claim)
+enum volume_kind claim_guess_volume_kind(const json_t *claim)
 {
 	static const char *const network_drivers[] = { "ebs.csi", "aws-ebs", "pd.csi", "gce-pd", "disk.csi", NULL };
 	static const char *const signs[] = { "local", "hostpath", "lvm", "zfs.csi", "directpv",
@@ -170,11 +170,13 @@ bool claim_looks_local(const json_t *claim)
 	const char *provisioner = find_provisioner(claim), *class = record_text(claim, "spec.storageClassName");
 
 	if (!provisioner)
-		return true;
+		return VOLUME_KIND_LOCAL;
 	/* Their classes have names such as gp3-local-zone and locally-redundant. */
 	if (has_any_word(provisioner, network_drivers))
-		return false;
-	return has_any_word(provisioner, signs) || has_any_word(class, signs);
+		return VOLUME_KIND_NETWORK;
+	if (has_any_word(provisioner, signs) || has_any_word(class, signs))
+		return VOLUME_KIND_LOCAL;
+	return VOLUME_KIND_EITHER;
 }
 
 enum volume_kind machine_watch_classify_volume(const struct machine_watch *watch, const json_t *claim,
@@ -187,7 +189,7 @@ enum volume_kind machine_watch_classify_volume(const struct machine_watch *watch
 	if (json_is_null(volume))
 		return VOLUME_KIND_DELETED;
 	if (json_is_false(volume))
-		return claim_looks_local(claim) ? VOLUME_KIND_LOCAL : VOLUME_KIND_NETWORK;
+		return claim_guess_volume_kind(claim);
 	return is_local(volume, machine) ? VOLUME_KIND_LOCAL : VOLUME_KIND_NETWORK;
 }
 

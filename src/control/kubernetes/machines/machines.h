@@ -18,6 +18,7 @@ enum volume_kind {
 	VOLUME_KIND_DELETED,		/* its PersistentVolume no longer exists */
 	VOLUME_KIND_LOCAL,		/* only one machine can mount it */
 	VOLUME_KIND_NETWORK,
+	VOLUME_KIND_EITHER,		/* it may not be read, and the names of its driver and class do not tell */
 };
 
 /* Call it again and again. machine is "" while the volume's pod has one, and volume while its claim is not bound. */
@@ -34,6 +35,6 @@ bool machine_watch_is_deleted(const struct machine_watch *watch, const json_t *c
 /* Whether its volume was made for this claim. Any other is static, and may never be free again once it is released. */
 bool claim_has_provisioner(const json_t *claim);
 /* For a volume that may not be read. A static volume counts as local; any other goes by its driver and its class. */
-bool claim_looks_local(const json_t *claim);
+enum volume_kind claim_guess_volume_kind(const json_t *claim);
 
 #endif

@@ -9,8 +9,8 @@
  *
  * KUBE-6  A pod or a claim of the store is removed, or that is advised, only while the other two pods are ready on
  *         claims that stay. The leading replica's lease shows that those two have all of the state. A claim is deleted
- *         only while a placeholder shows that a machine has room and a volume, and never if its volume is a
- *         network volume.
+ *         only while a placeholder shows that a machine has room and a volume, and never if its volume is
+ *         known to be a network volume.
  */
 #include "control/kubernetes/launcher_in.h"
 
@@ -181,6 +181,12 @@ static bool is_volume_replaceable(const struct kubernetes_launcher *k, int index
 	const struct machine_watch *watch = &k->store->nodes[index].machine;
 	enum volume_kind kind = machine_watch_classify_volume(watch, claim, get_machine(claim));
 
+	/*
+	 * To wait for a local volume would stall a node pool's upgrade, until the cloud deletes the other machines too.
+	 * To replace a network volume only costs a zone. So a volume of either kind is not waited for.
+	 */
+	if (kind == VOLUME_KIND_EITHER && !is_unmounted(k, index))
+		return true;
 	return kind == VOLUME_KIND_LOCAL || kind == VOLUME_KIND_DELETED || mutant(REPLACES_NETWORK_VOLUME);
 }
 
