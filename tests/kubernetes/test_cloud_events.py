@@ -129,16 +129,27 @@ def test_health_warns_of_the_annotation_that_makes_karpenter_delete_all_pods_at_
 
 
 def test_the_store_keeps_its_network_volume_while_its_zone_has_no_machine(site):
+    def store_pod_on(machine):
+        return next((pod for pod in pool.objects("pods")
+                     if "-store-" in pod["metadata"]["name"] and pod["spec"].get("nodeName") == machine), None)
+
     with own_pool(site, "zonal", ZONES) as pool:
         pool.helm("install", "--create-namespace", "--wait", "--set", SHORT_WAIT)
         cluster = pool.connect().create("shop").wait_until_well()
         before = volumes_of(pool)
         pool.add_machine(ZONES[0])      # it has room for the node of the store
-        pool.drain(pool.members[2])
+        pool.add_machine(ZONES[2])
+        with_broker, with_store = pool.members[2], pool.members[-1]
+        kubectl("cordon", with_broker)
+        pool.site.delete(f"pods/{store_pod_on(with_broker)['metadata']['name']}")
+        site.wait("the node of the store has a machine to itself",
+                  lambda: (pod := store_pod_on(with_store)) and is_ready(pod))
+        pool.drain(with_store)
         site.wait("health says so",
                   lambda: "keeps its volume" in problems_of(cluster).get("state_store_node_down", ""))
+        pool.drain(with_broker)         # the node of the store does not hold the cluster's budgets
         time.sleep(WAIT_S)      # for a wrong replacement to show
-        kubectl("uncordon", pool.members[2])
+        kubectl("uncordon", with_broker)
         pool.wait_until_redundant(cluster)
         assert volumes_of(pool) == before
         cluster.delete()

@@ -11,8 +11,9 @@
  *         does not count a pod that is not ready, and such a pod is deleted. A planned stop that is refused, or that
  *         has not begun in time, is withdrawn: it must not turn into a kill for being overdue.
  * KUBE-7  A budget allows no drain while another node of its cluster waits for a machine or is filled after a move,
- *         or a node of the state store is down. The drain that has caused this may finish, and a planned stop may pass.
- *         That of the brokers also waits for the partitions that a move has left offline.
+ *         or a node of the state store is down, unless that node waits with a network volume. The drain that has caused
+ *         this may finish, and a planned stop may pass. That of the brokers also waits for the partitions that a move
+ *         has left offline.
  */
 #ifndef CONTROL_KUBERNETES_STOP_PLAN_H
 #define CONTROL_KUBERNETES_STOP_PLAN_H

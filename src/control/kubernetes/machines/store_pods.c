@@ -171,15 +171,21 @@ static void observe_machine(struct kubernetes_launcher *k, int index)
 	machine_watch_update(&node->machine, &k->objects, get_machine(claim), volume);
 }
 
+/* Unknown until the node is stranded. */
+static enum volume_kind classify_volume(const struct kubernetes_launcher *k, int index)
+{
+	const json_t *claim = find_object(k, KUBE_CLAIM, index);
+
+	return machine_watch_classify_volume(&k->store->nodes[index].machine, claim, get_machine(claim));
+}
+
 /*
  * A network volume outlives its machines, and serves again when its zone has one. Its replacement would be in another
  * zone, where the store already has a node, and would stay there after the outage (KUBE-6).
  */
 static bool is_volume_replaceable(const struct kubernetes_launcher *k, int index)
 {
-	const json_t *claim = find_object(k, KUBE_CLAIM, index);
-	const struct machine_watch *watch = &k->store->nodes[index].machine;
-	enum volume_kind kind = machine_watch_classify_volume(watch, claim, get_machine(claim));
+	enum volume_kind kind = classify_volume(k, index);
 
 	/*
 	 * To wait for a local volume would stall a node pool's upgrade, until the cloud deletes the other machines too.
@@ -315,7 +321,8 @@ static void describe_unmounted(const struct kubernetes_launcher *k, const struct
 
 	if (control->lost_machine_ms == 0 || !is_volume_replaceable(k, index) || !claim_has_provisioner(claim))
 		snprintf(ret + len, CONTROL_WHY_BYTES - len,
-			 "if its events show that its volume is gone for good, run `kubectl -n %s delete pvc %s`",
+			 "if its events show that its volume is gone for good, run `kubectl -n %s delete pvc %s "
+			 "--wait=false`, and delete the pod",
 			 k->objects.api.namespace, record_text(claim, "metadata.name"));
 	else if (obstacle[0])
 		snprintf(ret + len, CONTROL_WHY_BYTES - len, "the volume is kept for now: %.300s", obstacle);
@@ -423,6 +430,12 @@ enum budget_plan kubernetes_plan_budget_for_store(struct launcher *l, const stru
 	for (int index = 0; index < STORE_NODES; index++) {
 		const char *machine = get_machine(find_object(k, KUBE_CLAIM, index));
 
+		/*
+		 * A zone can be without machines for days, and no drain could finish meanwhile. So a node that waits
+		 * with a network volume holds no budget. Its data is safe, and the store's own budget keeps the majority.
+		 */
+		if (classify_volume(k, index) == VOLUME_KIND_NETWORK)
+			continue;
 		if (!is_well(k, index) && !plan_has_pod_on(cluster, kind, machine))
 			return BUDGET_CLOSE;
 	}
