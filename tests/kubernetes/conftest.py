@@ -21,7 +21,8 @@ def site(request):
     kube = Kubernetes()
     kube.start_proxy()
     machines = Machines(kube)
-    for name, provisioner in ("local", "test/directory"), ("static", "kubernetes.io/no-provisioner"):
+    provisioners = {"local": "test/directory", "ssd": "test/directory", "static": "kubernetes.io/no-provisioner"}
+    for name, provisioner in provisioners.items():
         kube.call("POST", "storageclasses", {"metadata": {"name": name}, "provisioner": provisioner,
                                              "volumeBindingMode": "WaitForFirstConsumer"})
     say("Kubernetes is ready")

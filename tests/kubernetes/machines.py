@@ -173,7 +173,7 @@ class Machines(threading.Thread):
                        claim["metadata"]["namespace"])
 
     def provision(self, claim, machine):
-        metadata, is_local = claim["metadata"], claim["spec"]["storageClassName"] == "local"
+        metadata, is_local = claim["metadata"], claim["spec"]["storageClassName"] in ("local", "ssd")
         key, place = ("kubernetes.io/hostname", machine) if is_local else (ZONE, self.zones[machine])
         path = Path(f"volumes/pv-{metadata['uid']}").absolute()
         (path / "lost+found").mkdir(mode=0o700, parents=True, exist_ok=True)

@@ -18,6 +18,7 @@ VALUES = {
     "network": "storageClass=standard",
     "readable": "storageClass=local,nodes.readMachines=true",
     "local": "storageClass=local,control.settings.replace-machine-after-s=15",      # six waits would take 90 minutes
+    "unnamed": "storageClass=ssd,control.settings.replace-machine-after-s=15",      # local, which no name reveals
 }
 
 
