@@ -240,7 +240,8 @@ static int check_release(const json_t *release)
 
 	if (behind) {
 		cli_error("a node still runs an earlier release or another image than the control plane", behind,
-			  "Install the new programs for the nodes, and run this command again.");
+			  "Install the new programs for the nodes, or on Kubernetes wait until Helm has rolled out the "
+			  "control plane. Then run this command again.");
 		return CLI_FAILED;
 	}
 	if (strcmp(record_text(release, "controlPlane"), PACKAGE_VERSION) != 0)
