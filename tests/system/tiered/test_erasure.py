@@ -16,6 +16,7 @@ from harness.tiered.backups import (
     produce,
     read,
     store_of,
+    turn_backups_off,
     wait_backed_up,
     wait_erased,
     wait_for_complete_point,
@@ -106,7 +107,7 @@ def test_an_unrelated_topic_that_had_the_name_does_not_fail_an_erasure(tiered, t
 
 def test_a_kept_topic_that_is_deleted_before_the_next_round_is_erased_by_its_own_name(tiered):
     cluster, right, _ = with_bad_record(tiered, settings=FAST | {"backup.wait.max.ms": 0})
-    cluster.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=0")
+    turn_backups_off(cluster)
     cluster.moldau(*BACK, "--at", right)
     cluster.moldau("topics", "delete", "kept")
     cluster.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=400")

@@ -5,7 +5,7 @@ import time
 from harness.cluster import wait_for
 from harness.health import lose_only_copy
 from harness.kafka_schema import Connection
-from harness.tiered.backups import FAST, produce, wait_backed_up
+from harness.tiered.backups import FAST, produce, turn_backups_off, wait_backed_up
 from harness.tiered.restores import (
     BACK,
     delete_orders,
@@ -23,10 +23,6 @@ EPOCH_ORIGIN_S = 1_600_000_000
 
 def take_back(cluster, at, kept):
     cluster.moldau("topics", "restore", "orders", "--yes", "--keep-as", kept, "--at", at)
-
-
-def turn_backups_off(cluster):
-    cluster.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=0")
 
 
 def create_again(cluster):

@@ -13,7 +13,7 @@ from harness.health import codes, wait_for_problem, wait_until_gone
 from harness.kafka_schema import Connection
 from harness.logins import librdkafka
 from harness.sharewire import Member as ShareMember
-from harness.tiered.backups import FAST, as_json, committed, produce, wait_backed_up
+from harness.tiered.backups import FAST, as_json, committed, produce, turn_backups_off, wait_backed_up
 from harness.tiered.restores import (
     BACK,
     UNKNOWN_MEMBER_ID,
@@ -291,7 +291,7 @@ def test_a_consumer_of_a_restored_topic_that_got_no_point_skips_no_record_of_the
     backed_up_epoch = leader_epoch(cluster)
     if is_deleted:
         delete_orders(cluster)
-    cluster.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=0")
+    turn_backups_off(cluster)
     options = [] if is_deleted else ["--yes", "--keep-as", "kept-2"]
     cluster.moldau("topics", "restore", "orders", *options, "--at", earlier)
     unknown_epoch = leader_epoch(cluster)

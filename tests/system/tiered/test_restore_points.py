@@ -30,6 +30,7 @@ from harness.tiered.backups import (
     produce,
     read,
     store_of,
+    turn_backups_off,
     wait_backed_up,
 )
 from harness.tiered.restores import differences, now, objects_with, points, set_share_start
@@ -449,7 +450,7 @@ def test_a_first_backup_is_incomplete_and_not_damaged(tiered):
     produce(cluster, "early", [b"payload"])
     wait_backed_up(cluster)
     # A round that found the topic empty would already complete its first backup.
-    cluster.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=0")
+    turn_backups_off(cluster)
     cluster.create_topic("orders")
     produce(cluster, "orders", [os.urandom(500_000) for _ in range(8)])
     cluster.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=400")

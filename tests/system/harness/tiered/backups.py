@@ -45,6 +45,12 @@ def wait_backed_up(cluster):
              as_json(cluster, "backup", "status")["backup_id"]).get("complete_ms") or 0) > now_ms + 500)
 
 
+def turn_backups_off(cluster):
+    """The backup manager publishes the new interval a moment after the setting has changed."""
+    cluster.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=0")
+    wait_for("backups are off", lambda: as_json(cluster, "backup", "status").get("enabled") is False)
+
+
 def produce(cluster, topic, values, producer=None, **record):
     settings = {**librdkafka(cluster.bootstrap), "enable.idempotence": True}
     own = Producer(settings) if producer is None else producer
