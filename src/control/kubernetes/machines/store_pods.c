@@ -432,7 +432,7 @@ enum budget_plan kubernetes_plan_budget_for_store(struct launcher *l, const stru
 
 		/*
 		 * A zone can be without machines for days, and no drain could finish meanwhile. So a node that waits
-		 * with a network volume holds no budget. Its data is safe, and the store's own budget keeps the majority.
+		 * with a network volume holds no budget. Its data is safe, and the store has a budget of its own.
 		 */
 		if (classify_volume(k, index) == VOLUME_KIND_NETWORK)
 			continue;
