@@ -1,4 +1,4 @@
-"""Directories and hosts that the programs of 0.6.0 to 0.8.0 have made."""
+"""Directories and hosts that the programs of 0.6.0 to 0.9.0 have made."""
 import subprocess
 from pathlib import Path
 
@@ -8,7 +8,7 @@ from harness.cluster import BUILD
 from harness.isolated import isolated_with_users, sh
 from harness.machines import PATIENT, TOP, VERSION, Application, World, install_all, moldau, wait_healthy
 
-RELEASES = {"0.6.0": "53427912", "0.7.0": "e36c8fc1", "0.8.0": "fe7ed5b8"}
+RELEASES = {"0.6.0": "53427912", "0.7.0": "e36c8fc1", "0.8.0": "fe7ed5b8", "0.9.0": "b4d86ff1"}
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -115,3 +115,8 @@ def test_apply_names_a_host_that_is_left_with_0_7_0_and_takes_the_others_back():
 @isolated_with_users
 def test_apply_names_a_host_that_is_left_with_0_8_0_and_takes_the_others_back():
     upgrade_one_host_and_go_back("0.8.0")
+
+
+@isolated_with_users
+def test_apply_names_a_host_that_is_left_with_0_9_0_and_takes_the_others_back():
+    upgrade_one_host_and_go_back("0.9.0")
