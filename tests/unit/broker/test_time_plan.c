@@ -246,6 +246,33 @@ Test(time_plan, a_broker_without_a_stored_time_takes_no_lag_from_before_a_boot_o
 	cr_expect(b.plan.status == TIME_STEPPED && b.plan.expiry_offset_ms == RIGHT_MS - MONTH_MS);
 }
 
+Test(time_plan, a_broker_whose_session_ended_before_the_boot_waits_for_the_old_registrations_to_end)
+{
+	struct bed b = running(3, 3);
+
+	b.plan = (struct time_plan){ .has_expiry = false };
+	b.facts.has_topics = true;
+	b.facts.session_timeout_ms = 3000;
+	b.facts.vote.steady_ms = 0;
+	run_for(&b, 3000);
+	cr_expect(!b.plan.has_expiry);
+	b.facts.brokers_lag_ms = MONTH_MS;
+	run_for(&b, CLOCKS_SETTLE_MS + 1000);
+	cr_expect(b.plan.status == TIME_STEPPED && b.plan.expiry_offset_ms == RIGHT_MS - MONTH_MS);
+}
+
+Test(time_plan, an_empty_broker_that_joins_a_steady_cluster_does_not_wait)
+{
+	struct bed b = running(3, 3);
+
+	b.plan = (struct time_plan){ .has_expiry = false };
+	b.facts.has_topics = true;
+	b.facts.session_timeout_ms = 3000;
+	b.facts.vote.steady_ms = HOUR_MS;
+	run_for(&b, TICK_MS);
+	cr_expect(b.plan.status == TIME_CONFIRMED && b.plan.expiry_offset_ms == RIGHT_MS);
+}
+
 Test(time_plan, a_broker_without_a_stored_time_gives_the_others_a_minute_to_return)
 {
 	struct bed b = running(3, 3);

@@ -117,6 +117,22 @@ static bool is_confirmed_by_operator(const struct time_facts *f, int64_t offset_
 /* ---- the expiry time ---- */
 
 /*
+ * After a boot of all hosts, the brokers' old registrations last until their sessions time out. Their lags are from
+ * before the step, and a broker that took one over would delete records early. So the registrations count only once
+ * this broker's own has been renewed, and the time has been steady for longer than a session lasts.
+ */
+static bool may_see_stale_registrations(const struct time_plan *p, const struct time_facts *f)
+{
+	if (f->is_unregistered)
+		return true;
+
+	/* A new cluster has no record to protect, and a single broker has nobody to ask. */
+	if (!f->has_topics || f->brokers_for + f->brokers_against == 0)
+		return false;
+	return f->now.mono_ms - p->time.since_ms < f->session_timeout_ms + CLOCKS_SETTLE_MS;
+}
+
+/*
  * A broker without a stored time cannot see that all clocks have stepped before its start. Only the others can tell it,
  * by announcing their lag. If it did not wait for them, it would expire its producers and store a retried batch twice.
  */
@@ -124,11 +140,7 @@ static bool awaits_other_brokers(struct time_plan *p, const struct time_facts *f
 {
 	int64_t now_ms = f->now.mono_ms;
 
-	/*
-	 * After a boot of all hosts the old registrations last as long as this broker's own. Their lags are from before
-	 * the step, and a broker that took one over would delete records early.
-	 */
-	if (f->is_unregistered)
+	if (may_see_stale_registrations(p, f))
 		return true;
 	if (f->brokers_down > 0)
 		p->brokers_down_ms = now_ms;

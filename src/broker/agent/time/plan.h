@@ -50,11 +50,13 @@ struct time_facts {
 	bool has_vote;			/* false: it is of an earlier release, and only this host's clock can count */
 	struct clock_vote vote;
 	bool is_unregistered;		/* this broker */
+	bool has_topics;		/* the cluster */
 	int32_t brokers_for, brokers_against;	/* other running ones, by whether their clocks agree with the vote */
 	int32_t brokers_near;		/* of those against: off by no more than a large step */
 	int64_t brokers_behind_ms;	/* the most by which one is behind the vote; CLOCKS_TIME_MAX: it does not say */
 	int32_t brokers_down;
 	int64_t brokers_lag_ms;		/* the largest expiry lag that one of them has announced */
+	int64_t session_timeout_ms;	/* broker.session.timeout.ms */
 	int64_t wait_ms;		/* clock.step.wait.ms */
 	int64_t confirmed_ms;		/* clock.confirmed.ms; 0: none */
 };

@@ -89,6 +89,8 @@ static struct time_facts gather_facts(const struct agent *a)
 				.confirmed_ms = read_setting(a, CONFIRMED_SETTING) };
 
 	f.is_unregistered = !a->registered;
+	f.has_topics = a->m->topics_n > 0;
+	f.session_timeout_ms = conf_int(a->env->conf, "broker.session.timeout.ms");
 	f.has_news = told.heard_us != 0 && q_state(a->q) == Q_READY && a->synced;	/* the brokers count too */
 	for (const struct meta_broker *b = a->m->brokers; b < array_end(a->m->brokers, a->m->brokers_n); b++) {
 		if (b->id == a->env->node_id)
