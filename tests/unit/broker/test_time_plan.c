@@ -261,6 +261,23 @@ Test(time_plan, a_broker_whose_session_ended_before_the_boot_waits_for_the_old_r
 	cr_expect(b.plan.status == TIME_STEPPED && b.plan.expiry_offset_ms == RIGHT_MS - MONTH_MS);
 }
 
+Test(time_plan, brokers_that_return_at_the_end_of_that_wait_get_time_to_announce_their_lag)
+{
+	struct bed b = running(3, 3);
+
+	b.plan = (struct time_plan){ .has_expiry = false };
+	b.facts.has_topics = true;
+	b.facts.brokers_for = 1;
+	b.facts.brokers_down = 1;
+	run_for(&b, CLOCKS_SETTLE_MS - TICK_MS);
+	b.facts.brokers_for = 2;
+	b.facts.brokers_down = 0;
+	run_for(&b, 1000);
+	cr_expect(!b.plan.has_expiry);
+	run_for(&b, CLOCKS_SETTLE_MS);
+	cr_expect(b.plan.has_expiry);
+}
+
 Test(time_plan, an_empty_broker_that_joins_a_steady_cluster_does_not_wait)
 {
 	struct bed b = running(3, 3);

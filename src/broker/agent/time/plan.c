@@ -140,10 +140,10 @@ static bool awaits_other_brokers(struct time_plan *p, const struct time_facts *f
 {
 	int64_t now_ms = f->now.mono_ms;
 
-	if (may_see_stale_registrations(p, f))
-		return true;
 	if (f->brokers_down > 0)
 		p->brokers_down_ms = now_ms;
+	if (may_see_stale_registrations(p, f))
+		return true;
 
 	/* Nobody was missing, or one has announced the lag that this broker was waiting for. */
 	if (p->brokers_down_ms == 0 || f->brokers_lag_ms > 0)
