@@ -168,6 +168,7 @@ class Release:
         script = re.sub(r"(?ms)^release_\w+\(\) \{.*?^\}\n", "", (TOP / "check").read_text())
         (self.top / "check").write_text(script.replace("# ---- main ----", QUICK_PARTS))
         (self.top / "configure").write_text("#!/bin/sh\necho 'all check: ;' >Makefile\n")
+        (self.top / "configure.ac").write_text("AC_INIT([moldau], [0.0.1])\n")
         (self.top / "tools/build/install-packages.sh").write_text("")
         for name in "check", "configure":
             (self.top / name).chmod(0o755)
@@ -208,6 +209,16 @@ def test_a_release_check_continues_after_an_interruption_or_a_failure(tmp_path):
     total = release.output.splitlines()[-1]
     assert release.check() == (0, ["build"]) and release.has_passed()
     assert "in an earlier run, 7 passed" in release.output and release.output.splitlines()[-1] == total
+
+
+def test_a_step_that_ends_at_once_does_not_hang_the_check(tmp_path):
+    release = Release(tmp_path)
+    script = (release.top / "check").read_text()
+    many_steps = 'for n in $(seq 300); do run "build $n" true; done'
+    (release.top / "check").write_text(script.replace('run "third" attempt third', many_steps))
+    release.commit()
+    assert release.check("two") == (0, [])
+    assert re.search(r"^build 300 +ok", release.output, re.MULTILINE)
 
 
 def test_the_results_of_a_release_check_belong_to_one_commit(tmp_path):
