@@ -322,6 +322,16 @@ class Differ:
             self.fill(name, count)
         return name
 
+    def topic_for_groups(self, *args, **options):
+        """Like topic(), but the group coordinator knows the topic too.
+
+        Kafka leads a new partition before it tells its coordinators, so a member that joins at once may be assigned
+        nothing. One thread applies all metadata updates, so the coordinators have been told once a later topic is led.
+        """
+        name = self.topic(*args, **options)
+        self.topic()
+        return name
+
     def fill(self, name, n, partition=0, start=0, **fields):
         r = self.ask("", "Produce", 9, {"acks": -1, "timeoutMs": 10000, "topicData": [{"name": name, "partitionData": [
             {"index": partition, "records": simple(n, start, **fields)}]}]}, quiet=True)

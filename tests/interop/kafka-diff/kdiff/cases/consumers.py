@@ -62,7 +62,7 @@ def refusals(d):
 
 
 def reconciliation(d, version):
-    topic, group = d.topic(4), d.unique("g")
+    topic, group = d.topic_for_groups(4), d.unique("g")
     a, b = (Member(d, version, group, name, instanceId=name) for name in "ab")
     a.join("first member", topic)
     a.heartbeat("nothing new")
@@ -98,7 +98,7 @@ def reconciliation(d, version):
 
 
 def static_members(d):
-    topic, group = d.topic(2), d.unique("g")
+    topic, group = d.topic_for_groups(2), d.unique("g")
     old, new = (Member(d, 1, group, name, instanceId="i") for name in ("old", "new"))
     old.join("first process", topic)
     new.join("instance is in use", topic)
@@ -110,7 +110,7 @@ def static_members(d):
 
 
 def conversion(d):
-    topic, group = d.topic(2), d.unique("g")
+    topic, group = d.topic_for_groups(2), d.unique("g")
     classic = {"groupId": group, "groupInstanceId": "a"}
     join = {**classic, "sessionTimeoutMs": 60000, "rebalanceTimeoutMs": 60000, "protocolType": "consumer",
             "protocols": [{"name": "range", "metadata": subscription(topic)}]}

@@ -101,8 +101,8 @@ def settings(d):
 
 def dead_letters(d, copies):
     """Each letter is awaited, so that both brokers put the same ones into a batch."""
-    topic = d.topic(1, count=3)
-    letters = d.topic(2, {"errors.deadletterqueue.group.enable": "true"}, "dlq." + topic)
+    topic = d.topic_for_groups(1, count=3)
+    letters = d.topic_for_groups(2, {"errors.deadletterqueue.group.enable": "true"}, "dlq." + topic)
     group, a = new_group(d, topic, share_delivery_count_limit="2", errors_deadletterqueue_topic_name=letters,
                          errors_deadletterqueue_copy_record_enable=copies)
 
@@ -129,7 +129,7 @@ def dead_letters(d, copies):
 
 
 def membership(d):
-    topic = d.topic(1)
+    topic = d.topic_for_groups(1)
     m = Member(d, d.unique("share"), "a", topic)
     for case, fields in (("empty group", {"groupId": ""}), ("empty member", {"memberId": ""}),
                          ("empty rack", {"rackId": ""}), ("no subscription", {"subscribedTopicNames": None}),
@@ -165,7 +165,7 @@ def membership(d):
 
 
 def deliveries(d, version):
-    topic = d.topic(1, count=6)
+    topic = d.topic_for_groups(1, count=6)
     group, a = new_group(d, topic, share_delivery_count_limit="2")
     b = Member(d, group, "b", topic, version).join()
     a.version = version
@@ -197,7 +197,7 @@ def deliveries(d, version):
 
 
 def sessions(d):
-    _, m = new_group(d, d.topic(1, count=1))
+    _, m = new_group(d, d.topic_for_groups(1, count=1))
     m.fetch("no session", shareSessionEpoch=1, counts=False)
     m.acknowledge("no session", shareSessionEpoch=1, counts=False)
     m.acknowledge("cannot open a session", counts=False)
@@ -216,7 +216,7 @@ def sessions(d):
 
 
 def administration(d):
-    topic, other = d.topic(1, count=4), d.topic(1)
+    topic, other = d.topic_for_groups(1, count=4), d.topic_for_groups(1)
     group, m = new_group(d, topic)
 
     def alter(case, name=topic, partition=0, group_id=group):

@@ -105,7 +105,7 @@ def refusals(d):
 
 
 def reconciliation(d, version):
-    topic, group = d.topic(1), new_group(d, **{"streams.num.standby.replicas": "1"})
+    topic, group = d.topic_for_groups(1), new_group(d, **{"streams.num.standby.replicas": "1"})
     a, b = (Member(d, version, group, name, one_store(group, topic)) for name in "ab")
     own = {"userEndpoint": {"host": "a.test", "port": 80}, "clientTags": [{"key": "zone", "value": "x"}]}
     a.join("first member", **own)
@@ -121,7 +121,7 @@ def reconciliation(d, version):
     d.ask("a streams group", "DescribeGroups", 5, {"groups": [group]})
     d.ask("a streams group", "ConsumerGroupDescribe", 1, {"groupIds": [group]})
     d.ask("a streams group with members", "DeleteGroups", 2, {"groupsNames": [group]})
-    Member(d, version, group, "c", one_store(group, topic, d.topic(1))).join("another topology")
+    Member(d, version, group, "c", one_store(group, topic, d.topic_for_groups(1))).join("another topology")
     a.heartbeat("previous epoch", memberEpoch=first)
     a.heartbeat("future epoch", memberEpoch=99)
     a.commit("present epoch", topic, a.epoch)
@@ -143,7 +143,8 @@ def reconciliation(d, version):
 
 
 def internal_topics(d):
-    for case, sources in ("missing source", ["no-such-topic"]), ("unequal join", [d.topic(2), d.topic(3)]):
+    unequal = [d.topic_for_groups(2), d.topic_for_groups(3)]
+    for case, sources in ("missing source", ["no-such-topic"]), ("unequal join", unequal):
         group = new_group(d)
         m = Member(d, 1, group, "a", one_store(group, *sources))
         m.join(case)
@@ -152,9 +153,10 @@ def internal_topics(d):
     group = new_group(d, **{"streams.rack.aware.assignment.tags": "zone"})
     names = [f"{group}-{name}" for name in ("fixed", "joined", "changelog")]
     m = Member(d, 1, group, "a", [
-        {"subtopologyId": "0", "sourceTopics": [d.topic(2)], "repartitionSinkTopics": names[:2]},
+        {"subtopologyId": "0", "sourceTopics": [d.topic_for_groups(2)], "repartitionSinkTopics": names[:2]},
         {"subtopologyId": "1", "repartitionSourceTopics": [topic_info(names[0], 5)]},
-        {"subtopologyId": "2", "sourceTopics": [d.topic(3)], "repartitionSourceTopics": [topic_info(names[1])],
+        {"subtopologyId": "2", "sourceTopics": [d.topic_for_groups(3)],
+         "repartitionSourceTopics": [topic_info(names[1])],
          "stateChangelogTopics": [topic_info(names[2])],
          "copartitionGroups": [{"sourceTopics": [0], "repartitionSourceTopics": [0]}]}])
     m.join("internal topics are missing")
@@ -171,7 +173,7 @@ def stateless(topic):
 
 
 def static_members(d):
-    topic, group = d.topic(2), new_group(d)
+    topic, group = d.topic_for_groups(2), new_group(d)
     old, new = (Member(d, 1, group, name, stateless(topic), instanceId="i") for name in ("old", "new"))
     old.join("first process", processId="p")
     new.join("instance is in use", processId="p")
@@ -183,7 +185,7 @@ def static_members(d):
 
 
 def conversion(d):
-    topic, group = d.topic(2), new_group(d, **{"streams.initial.rebalance.delay.ms": "60000"})
+    topic, group = d.topic_for_groups(2), new_group(d, **{"streams.initial.rebalance.delay.ms": "60000"})
     join = {"groupId": group, "groupInstanceId": "a", "sessionTimeoutMs": 60000, "rebalanceTimeoutMs": 60000,
             "protocolType": "consumer", "protocols": [{"name": "stream", "metadata": subscription(topic)}]}
     m = Member(d, 1, group, "b", stateless(topic))
