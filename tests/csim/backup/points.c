@@ -35,6 +35,7 @@ struct deleted_partition {
 	int32_t index;
 	int64_t committed;
 	uint64_t deleted_us;
+	bool is_released;		/* the quorum has let the brokers remove its logs */
 };
 
 static struct {
@@ -204,7 +205,32 @@ void backups_note_deletion(const struct partition *p)
 {
 	if (backups.is_used && seen.deleted_n < DELETED_MAX)
 		seen.deleted[seen.deleted_n++] =
-			(struct deleted_partition){ p->topic->id, p->index, p->committed, world.sim.now_us };
+			(struct deleted_partition){ p->topic->id, p->index, p->committed, world.sim.now_us, false };
+}
+
+static bool is_resurrected(const struct uuid *topic_id)
+{
+	for (const struct topic *t = world.topics; t < world.topics + world.n_topics; t++)
+		if (uuid_eq(&t->resurrected, topic_id))
+			return true;
+	return false;
+}
+
+/*
+ * A restore of the quorum can bring back a deleted topic. If its logs were already removed, the topic is empty, and so
+ * is the last point of its second deletion. The first deletion is therefore forgotten, unless the logs still exist.
+ */
+static void follow_deletions(void)
+{
+	for (uint32_t i = seen.deleted_n; i-- > 0;) {
+		struct deleted_partition *p = &seen.deleted[i];
+		const struct meta_backup_node *node = meta_backup_node(world.meta, BACKUP_TOPICS, &p->topic_id, -1);
+
+		if (!is_resurrected(&p->topic_id))
+			p->is_released |= !node || node->keep_until_ms == 0;
+		else if (p->is_released)
+			*p = seen.deleted[--seen.deleted_n];
+	}
 }
 
 /* BACKUP-11 */
@@ -390,6 +416,7 @@ void backups_follow_quorum(void)
 {
 	const struct backup_round *now = meta_backup_round(world.meta);
 
+	follow_deletions();
 	if (now->number != 0 && (seen.rounds_n == 0 || seen.rounds[seen.rounds_n - 1].number != now->number)) {
 		must(seen.rounds_n < ROUNDS_MAX);
 		trace("backup", "round %lld begins", (long long)now->number);
