@@ -10,6 +10,8 @@ from pathlib import Path
 import confluent_kafka as ck
 import pytest
 
+from harness.channel import topic_traffic
+from harness.channel.channel_process import channels, lake  # noqa: F401
 from harness.cluster import BUILD, run, wait_for
 from harness.control_plane import ControlPlane, ManagedCluster, create_request
 from harness.isolated import isolated
@@ -463,6 +465,57 @@ def test_a_topic_that_an_earlier_release_has_restored_is_restored_again(tmp_path
         cluster.moldau("topics", "restore", "orders", *options)
         assert read(cluster, "orders") == [*GOOD, (2, b"new")] and leader_epoch(cluster) > restored_epoch
         assert (epoch_end(cluster, original_epoch), epoch_end(cluster, restored_epoch)) == (0, 3)
+
+
+@pytest.mark.parametrize("earlier", [WITHOUT_HISTORIES, WITHOUT_GATES], ids=["0.9.0", "0.8.0"])
+@pytest.mark.parametrize("is_deleted", [False, True], ids=["taken back", "deleted"])
+def test_a_channel_follows_a_topic_that_an_earlier_release_has_restored(
+        tmp_path, channels, lake, earlier, is_deleted):  # noqa: F811
+    def write(first, end):
+        """Returns a restore point that has the records."""
+        topic_traffic.produce(cluster.bootstrap, "orders", topic_traffic.numbered(first, end))
+        wait_backed_up(cluster)
+        return now()
+
+    def read_plan():
+        plan = channel.wait_plan()
+        return [plan[name] for name in ("present", "unknown", "added", "undone")]
+
+    store = tmp_path / "store"
+    store.mkdir()
+    with hosts(earlier, store_settings(store) | {"backup.interval.ms": 500}) as cluster:
+        cluster.store = store
+        cluster.create_topic("orders", partitions=1)
+        first_point = write(0, 10)
+        write(10, 15)
+        channel = channels(cluster.bootstrap, "orders", lake.storage_settings() | lake.catalog_settings("db.t"))
+        channel.wait_rows(15)
+        channel.stop()
+        if is_deleted:
+            delete_orders(cluster)
+        cluster.moldau("topics", "restore", "orders", "--yes", *([] if is_deleted else ["--at", first_point]))
+        write(15, 22)
+        upgrade_all(cluster)
+        finalize(cluster)
+
+        channel.start()
+        if not is_deleted:
+            assert read_plan() == [10, 0, 7, 5]
+            channel.resume(None)
+        channel.wait_rows(22)
+
+        # This release restores the same topic again.
+        second_point = write(22, 25)
+        write(25, 29)
+        channel.wait_rows(29)
+        channel.stop()
+        cluster.moldau("topics", "restore", "orders", "--at", second_point, "--yes", "--keep-as", "second")
+        write(29, 31)
+        channel.start()
+        assert read_plan()[1:] == [0, 2, 4]
+        channel.resume(None).wait_rows(31)
+        assert lake.count_rows("db.t") == 31
+        channel.stop()
 
 
 def test_streams_groups_wait_for_finalize():
