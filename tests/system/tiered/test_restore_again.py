@@ -1,9 +1,11 @@
 """A restore gives what its last run has asked for, or refuses that run (docs/operating/backup.md)."""
 
+import pathlib
 import subprocess
 import time
 
 from harness.cluster import BUILD, wait_for
+from harness.health import lose_only_copy
 from harness.logins import command_options
 from harness.tiered.backups import (
     FAST,
@@ -108,3 +110,24 @@ def test_until_says_what_it_leaves_out(tiered):
     assert "until_leaves_out" in differences(as_json(cluster, *until("trimmed")))
     cluster.moldau(*until("skewed", "--accept-loss"))
     assert read(cluster, "skewed-until") == [(0, b"a"), (1, b"b")]
+
+
+def test_until_refuses_a_partition_that_is_shorter_because_its_last_index_was_lost(tiered):
+    """The new leader continues the index before it, so no index names a missing object."""
+    cluster = tiered(brokers=3, settings=FAST | {"offsets.topic.replication.factor": 3})
+    cluster.create_topic("orders", replicas=1)
+    for value in b"first upload", b"second upload":
+        produce(cluster, "orders", [value])
+        wait_backed_up(cluster)
+    before_loss = now()
+    owner = lose_only_copy(cluster, "orders")
+    pieces = map(pathlib.Path, cluster.objects(".segment"))
+    directory = next(piece.parent for piece in pieces if b"second upload" in piece.read_bytes())
+    max(directory.glob("*.manifest")).unlink()
+    cluster.moldau("brokers", "accept-loss", str(owner.id))
+    produce(cluster, "orders", [b"after the loss"] * 3)
+    wait_backed_up(cluster)
+
+    status, said = outcome(cluster, "restore", *store_of(cluster), "--topic", "orders", "--as", "then",
+                           "--until", before_loss)
+    assert status == 1 and "--until would leave out the last records" in said
