@@ -11,7 +11,7 @@ import confluent_kafka as ck
 import pytest
 
 from harness.channel import topic_traffic
-from harness.channel.channel_process import channels, lake  # noqa: F401
+from harness.channel.channel_process import channels, count_offsets, lake, start_table  # noqa: F401
 from harness.cluster import BUILD, run, wait_for
 from harness.control_plane import ControlPlane, ManagedCluster, create_request
 from harness.isolated import isolated
@@ -30,6 +30,7 @@ from harness.tiered.restores import (
     hide_records,
     leader_epoch,
     leader_epochs,
+    make_point,
     now,
     put_back,
     restores,
@@ -474,12 +475,7 @@ def test_a_channel_follows_a_topic_that_an_earlier_release_has_restored(
     def write(first, end):
         """Returns a restore point that has the records."""
         topic_traffic.produce(cluster.bootstrap, "orders", topic_traffic.numbered(first, end))
-        wait_backed_up(cluster)
-        return now()
-
-    def read_plan():
-        plan = channel.wait_plan()
-        return [plan[name] for name in ("present", "unknown", "added", "undone")]
+        return make_point(cluster)
 
     store = tmp_path / "store"
     store.mkdir()
@@ -488,7 +484,7 @@ def test_a_channel_follows_a_topic_that_an_earlier_release_has_restored(
         cluster.create_topic("orders", partitions=1)
         first_point = write(0, 10)
         write(10, 15)
-        channel = channels(cluster.bootstrap, "orders", lake.storage_settings() | lake.catalog_settings("db.t"))
+        channel = start_table(cluster, lake, channels)
         channel.wait_rows(15)
         channel.stop()
         if is_deleted:
@@ -500,7 +496,7 @@ def test_a_channel_follows_a_topic_that_an_earlier_release_has_restored(
 
         channel.start()
         if not is_deleted:
-            assert read_plan() == [10, 0, 7, 5]
+            assert count_offsets(channel.wait_plan()) == [10, 0, 7, 5]
             channel.resume(None)
         channel.wait_rows(22)
 
@@ -512,7 +508,7 @@ def test_a_channel_follows_a_topic_that_an_earlier_release_has_restored(
         cluster.moldau("topics", "restore", "orders", "--at", second_point, "--yes", "--keep-as", "second")
         write(29, 31)
         channel.start()
-        assert read_plan()[1:] == [0, 2, 4]
+        assert count_offsets(channel.wait_plan())[1:] == [0, 2, 4]
         channel.resume(None).wait_rows(31)
         assert lake.count_rows("db.t") == 31
         channel.stop()

@@ -4,14 +4,14 @@ import pytest
 from confluent_kafka import Producer
 
 from harness import logins
-from harness.channel.channel_process import channels  # noqa: F401
+from harness.channel.channel_process import channels, count_offsets, start_table  # noqa: F401
 from harness.channel.lake_mock import LakeMock
 from harness.channel.topic_traffic import numbered, produce, read_lines
 from harness.cluster import wait_for
 from harness.health import lose_only_copy
 from harness.tiered.backups import FAST, wait_backed_up
 from harness.tiered.fixtures import tiered  # noqa: F401
-from harness.tiered.restores import delete_records_below, now
+from harness.tiered.restores import delete_records_below, make_point, now
 
 # ruff: noqa: F811
 
@@ -58,19 +58,6 @@ def test_a_restored_topic_gives_each_record_once(tiered, channels):
         deliver(30, 35, 1)
         letters = b"".join(lake.objects("s3://lake/p/_dead_letters/orders/").values())
         assert b'"partition":0,"old_offset":15,"offset":10,' in letters and letters.count(b"\n") == 1
-
-
-def start_table(cluster, lake, channels):
-    return channels(cluster.bootstrap, "orders", lake.storage_settings() | lake.catalog_settings("db.t"))
-
-
-def make_point(cluster):
-    wait_backed_up(cluster)
-    return now()
-
-
-def count_offsets(plan):
-    return [plan[name] for name in ("present", "unknown", "added", "undone")]
 
 
 @pytest.mark.parametrize("answer", [None, "earliest", "time"])

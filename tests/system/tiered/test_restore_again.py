@@ -1,6 +1,5 @@
 """A restore gives what its last run has asked for, or refuses that run (docs/operating/backup.md)."""
 
-import pathlib
 import subprocess
 import time
 
@@ -19,7 +18,7 @@ from harness.tiered.backups import (
     store_of,
     wait_backed_up,
 )
-from harness.tiered.restores import differences, hide_records, now, put_back
+from harness.tiered.restores import differences, hide_records, now, objects_with, put_back
 
 
 def interrupt(cluster, topic, *args):
@@ -121,8 +120,7 @@ def test_until_refuses_a_partition_that_is_shorter_because_its_last_index_was_lo
         wait_backed_up(cluster)
     before_loss = now()
     owner = lose_only_copy(cluster, "orders")
-    pieces = map(pathlib.Path, cluster.objects(".segment"))
-    directory = next(piece.parent for piece in pieces if b"second upload" in piece.read_bytes())
+    directory = objects_with(cluster, b"second upload")[0].parent
     max(directory.glob("*.manifest")).unlink()
     cluster.moldau("brokers", "accept-loss", str(owner.id))
     produce(cluster, "orders", [b"after the loss"] * 3)

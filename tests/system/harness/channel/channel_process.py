@@ -123,6 +123,14 @@ class Channel:
         assert not any(text in self.log() for text in FATAL_LOG_TEXT), self.log()[-3000:]
 
 
+def start_table(cluster, lake, channels):
+    return channels(cluster.bootstrap, "orders", lake.storage_settings() | lake.catalog_settings("db.t"))
+
+
+def count_offsets(plan):
+    return [plan[name] for name in ("present", "unknown", "added", "undone")]
+
+
 @pytest.fixture
 def channels(tmp_path):
     """Starts a Channel with the given arguments, and ends it after the test."""

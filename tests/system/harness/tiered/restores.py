@@ -17,6 +17,11 @@ def now():
     return str(int(time.time() * 1000))
 
 
+def make_point(cluster):
+    wait_backed_up(cluster)
+    return now()
+
+
 def points(cluster):
     return as_json(cluster, "backup", "points", *store_of(cluster)).get("points", [])
 
