@@ -15,6 +15,21 @@
  *
  * A row's result is its variant, a text with a final 0, and the row. The text is the path of one field that the record
  * has and its schema lacks, or empty.
+ *
+ * Two operations serve the schema registry. They ignore the slot and keep nothing, so that any process can run them
+ * at any time. docs/reference/schema-compatibility.md has their rules.
+ *
+ * SCHEMA_PARSE takes a definition with the optional member `normalize` (a boolean). The result is the text that the
+ * registry stores, serves and compares, in UTF-8 and without a final 0. Two schemas are the same if their types, these
+ * texts and their references are equal. Parsing such a text again gives the same text. A Protobuf schema or reference
+ * may be a serialized FileDescriptorProto in base64; the result is always the text of a .proto file. With `serialize`
+ * (a boolean; only for Protobuf), the result is that base64 instead. The request fails if the schema is not valid or
+ * exceeds a limit below.
+ *
+ * SCHEMA_CHECK takes { new: definition, old: definition, reader: "new" or "old" }: "new" asks for backward
+ * compatibility, and "old" for forward compatibility. The result is a JSON array of at most SCHEMA_MESSAGES_MAX
+ * strings. Each names a field and why the reader cannot read it; the array is empty if the schemas are compatible.
+ * Schemas of two types are incompatible. The request fails if a definition is not valid, or the check is too hard.
  */
 #ifndef SCHEMA_PROTOCOL_H
 #define SCHEMA_PROTOCOL_H
@@ -27,6 +42,11 @@
 #define SCHEMA_CPU_S 2			/* for each request */
 #define SCHEMA_MEMORY_MIB 512
 #define SCHEMA_VARIANT_BYTES 4
+#define SCHEMA_TEXT_BYTES_MAX (1 << 20)	/* of a schema in the registry */
+#define SCHEMA_TOTAL_BYTES_MAX (4 << 20)	/* of such a schema together with its references */
+#define SCHEMA_REFERENCES_MAX 500	/* direct and indirect */
+#define SCHEMA_NESTING_MAX 200		/* of brackets and braces in its text */
+#define SCHEMA_MESSAGES_MAX 50
 #define SCHEMA_ON_DEMAND "on-demand"
 #define SCHEMA_AS_TIME " as "
 #define SCHEMA_NO_PROTOBUF \
@@ -50,6 +70,8 @@ enum schema_operation {
 	SCHEMA_ROW_ANY,			/* as SCHEMA_DECODE_ANY, to a variant and a row */
 	SCHEMA_ROW,			/* as SCHEMA_DECODE, to a variant and a row */
 	SCHEMA_TYPE,			/* of a variant: 1 byte, whether it is one of several; then its name, if any */
+	SCHEMA_PARSE,			/* a definition, to the text that the registry stores */
+	SCHEMA_CHECK,			/* two definitions, to their incompatibilities */
 };
 
 #define schema_operation_makes_row(operation) ((operation) >= SCHEMA_ROW_FRAMED && (operation) <= SCHEMA_ROW)
