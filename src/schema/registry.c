@@ -20,6 +20,13 @@
 #define SERVERS_MAX 8
 #define UNRESERVED "-._~"
 #define WITH_DELETED "deleted=true"
+#define MEDIA_TYPE "application/vnd.schemaregistry.v1+json"
+#define SUBJECT_NOT_FOUND 40401
+#define VERSION_NOT_FOUND 40402
+#define SCHEMA_NOT_FOUND 40403
+#define SUBJECT_SOFT_DELETED 40404
+#define VERSION_SOFT_DELETED 40406
+#define LEVEL_NOT_SET 40408
 
 struct server {
 	struct http_endpoint endpoint;
@@ -31,6 +38,7 @@ struct registry {
 	int servers_n, current;
 	char *authorization, *ca_pem;
 	int status;			/* of the last request; 0: it had no response of a registry */
+	json_int_t error_code;		/* of its response; 0: none */
 	bool is_definite;		/* see registry_has_failed_definitely() */
 	bool is_path_unknown;		/* the status was 404, without a code for what is missing */
 	uint64_t paused_until_ms;
@@ -39,6 +47,7 @@ struct registry {
 
 struct target {				/* START SUBJECT END ? subject=HINT & QUERY; all but `start` may be NULL */
 	const char *start, *subject, *end, *hint, *query;
+	const char *method, *body;	/* NULL: a GET */
 };
 
 struct resolution {
@@ -158,16 +167,19 @@ static void explain_failure(struct registry *registry, int status, const json_t 
 
 	if (status < 0)
 		(void)snprintf(why, SCHEMA_WHY_BYTES, "the registry cannot be reached: %.400s", registry->failure);
+	else if (status == 403 && message && has_code)
+		(void)snprintf(why, SCHEMA_WHY_BYTES, "the registry denies access (HTTP 403): %.440s", message);
 	else if (status == 401 || status == 403)
 		(void)snprintf(why, SCHEMA_WHY_BYTES, "the registry refuses %s (HTTP %d)",
 			       registry->authorization ? "the credentials" : "requests without credentials", status);
 	else if (message && has_code)
-		(void)snprintf(why, SCHEMA_WHY_BYTES, "the registry says: %.300s", message);
+		(void)snprintf(why, SCHEMA_WHY_BYTES, "the registry says: %.480s", message);
 	else
 		(void)snprintf(why, SCHEMA_WHY_BYTES, "the response of %s (HTTP %d) is not a schema registry's",
 			       registry->servers[registry->current].endpoint.authority, status);
 	registry->status = status == 404 && !has_code ? 0 : status;
-	registry->is_definite = status == 404 && json_integer_value(json_object_get(body, "error_code")) / 100 == 404;
+	registry->error_code = json_integer_value(json_object_get(body, "error_code"));
+	registry->is_definite = status == 404 && registry->error_code / 100 == 404;
 	registry->is_path_unknown = status == 404 && !registry->is_definite;
 }
 
@@ -192,16 +204,20 @@ static char *format_target(const struct server *server, const struct target *tar
 	return finish_text(&text);
 }
 
-static json_t *send_get(struct registry *registry, const struct target *target, json_type expected, char *why)
+static json_t *send_request(struct registry *registry, const struct target *target, json_type expected, char *why)
 {
 	struct server *server = &registry->servers[registry->current];
 	char *path = format_target(server, target);
 	const struct http_header headers[] = {
 		{ "Host", server->endpoint.authority },
-		{ "Accept", "application/vnd.schemaregistry.v1+json, application/json" },
+		{ "Accept", MEDIA_TYPE ", application/json" },
+		{ "Content-Type", MEDIA_TYPE },
 		{ "Authorization", registry->authorization },
 	};
-	const struct http_request request = { "GET", path, headers, .headers_n = registry->authorization ? 3 : 2 };
+	const struct http_request request = {
+		target->method ? target->method : "GET", path, headers, .headers_n = registry->authorization ? 4 : 3,
+		.body = target->body, .body_len = target->body ? strlen(target->body) : 0,
+	};
 	struct buf text;
 
 	if (!path) {
@@ -211,7 +227,7 @@ static json_t *send_get(struct registry *registry, const struct target *target, 
 	buf_init(&text, RESPONSE_BYTES_MAX);
 	registry->status = http_client_call(&server->endpoint, &request, TIMEOUT_S, &text, registry->failure,
 					    sizeof registry->failure);
-	json_t *body = text.len > 0 ? json_loadb((const char *)text.p, text.len, 0, NULL) : NULL;
+	json_t *body = text.len > 0 ? json_loadb((const char *)text.p, text.len, JSON_DECODE_ANY, NULL) : NULL;
 
 	buf_release(&text);
 	mem_free(path);
@@ -222,9 +238,11 @@ static json_t *send_get(struct registry *registry, const struct target *target, 
 	return NULL;
 }
 
-static json_t *get(struct registry *registry, struct target target, json_type expected, char *why)
+/* Every request of this file may be repeated, so the next server gets one that has failed. */
+static json_t *call(struct registry *registry, struct target target, json_type expected, char *why)
 {
 	registry->status = 0;
+	registry->error_code = 0;
 	registry->is_definite = false;
 	registry->is_path_unknown = false;
 	if (target.subject && strspn(target.subject, ".") == strlen(target.subject)) {
@@ -235,11 +253,11 @@ static json_t *get(struct registry *registry, struct target target, json_type ex
 		(void)snprintf(why, SCHEMA_WHY_BYTES, "%s", registry->failure);
 		return NULL;
 	}
-	json_t *body = send_get(registry, &target, expected, why);
+	json_t *body = send_request(registry, &target, expected, why);
 
 	for (int tried = 1; tried < registry->servers_n && is_server_failure(registry->status); tried++) {
 		registry->current = (registry->current + 1) % registry->servers_n;
-		body = send_get(registry, &target, expected, why);
+		body = send_request(registry, &target, expected, why);
 	}
 	if (is_server_failure(registry->status) || registry->status == 401) {
 		(void)snprintf(registry->failure, sizeof registry->failure, "%s", why);
@@ -260,21 +278,21 @@ bool registry_has_failed_definitely(const struct registry *registry)
 
 static json_t *get_even_if_deleted(struct registry *registry, struct target target, json_type expected, char *why)
 {
-	json_t *body = get(registry, target, expected, why);
+	json_t *body = call(registry, target, expected, why);
 
 	target.query = WITH_DELETED;
-	return body || !registry_has_denied_existence(registry) ? body : get(registry, target, expected, why);
+	return body || !registry_has_denied_existence(registry) ? body : call(registry, target, expected, why);
 }
 
 /* Some registries take the hint for a condition, and some check the permission for that subject. */
 static json_t *get_with_hint(struct registry *registry, struct target target, json_type expected, char *why)
 {
-	json_t *body = get(registry, target, expected, why);
+	json_t *body = call(registry, target, expected, why);
 
 	if (body || !target.hint || registry->status < 400 || now_ms() < registry->paused_until_ms)
 		return body;
 	target.hint = NULL;
-	return get(registry, target, expected, why);
+	return call(registry, target, expected, why);
 }
 
 /* Takes over the array, and keeps the elements of this type. */
@@ -322,7 +340,7 @@ static json_t *copy_links(const json_t *array, const char *owner)
 
 json_t *registry_list_subjects(struct registry *registry, char *why)
 {
-	return keep_elements(get(registry, (struct target){ .start = "/subjects" }, JSON_ARRAY, why), JSON_STRING);
+	return keep_elements(call(registry, (struct target){ .start = "/subjects" }, JSON_ARRAY, why), JSON_STRING);
 }
 
 json_t *registry_list_versions(struct registry *registry, const char *subject, char *why)
@@ -372,7 +390,7 @@ json_t *registry_get_version(struct registry *registry, const char *subject, int
 
 	if (version > 0)
 		(void)snprintf(end, sizeof end, "/versions/%lld", (long long)version);
-	json_t *body = (version > 0 ? get_even_if_deleted : get)(registry, target, JSON_OBJECT, why);
+	json_t *body = (version > 0 ? get_even_if_deleted : call)(registry, target, JSON_OBJECT, why);
 	json_int_t id = json_integer_value(json_object_get(body, "id"));
 
 	return read_schema(body, id > 0 ? id : -1, subject, why);
@@ -457,4 +475,147 @@ json_t *registry_resolve(struct registry *registry, const json_t *schema, char *
 	json_decref(r.references);
 	json_decref(r.seen);
 	return definition;
+}
+
+/* ---- changes, and the questions that come before one ---- */
+
+/* Takes over the body. */
+static json_t *call_with_body(struct registry *registry, struct target target, json_t *body, char *why)
+{
+	size_t len = body ? json_dumpb(body, NULL, 0, JSON_COMPACT) : 0;
+	char *text = mem_alloc(len + 1);
+	json_t *response = NULL;
+
+	target.body = text;
+	if (len > 0 && json_dumpb(body, text, len, JSON_COMPACT) == len)
+		response = call(registry, target, JSON_OBJECT, why);
+	else
+		(void)snprintf(why, SCHEMA_WHY_BYTES, "the request is incomplete, or not UTF-8");
+	mem_free(text);
+	json_decref(body);
+	return response;
+}
+
+static json_t *post_proposal(struct registry *registry, struct target target, const json_t *proposal, char *why)
+{
+	json_t *body = json_pack("{s:O, s:O, s:O*}", "schemaType", json_object_get(proposal, "type"),
+				 "schema", json_object_get(proposal, "schema"),
+				 "references", json_object_get(proposal, "references"));
+
+	registry->error_code = 0;
+	target.method = "POST";
+	return call_with_body(registry, target, body, why);
+}
+
+static bool lacks_subject_or_version(const struct registry *registry)
+{
+	return registry->error_code == SUBJECT_NOT_FOUND || registry->error_code == VERSION_NOT_FOUND;
+}
+
+json_t *registry_look_up(struct registry *registry, const char *subject, const json_t *proposal, char *why)
+{
+	json_t *body = post_proposal(registry, (struct target){ .start = "/subjects/", .subject = subject }, proposal,
+				     why);
+
+	if (!body && (registry->error_code == SUBJECT_NOT_FOUND || registry->error_code == SCHEMA_NOT_FOUND))
+		return json_null();
+	return read_schema(body, json_integer_value(json_object_get(body, "id")), subject, why);
+}
+
+json_t *registry_check(struct registry *registry, const char *subject, const json_t *proposal, char *why)
+{
+	const struct target target = { .start = "/compatibility/subjects/", .subject = subject, .end = "/versions",
+				       .query = "verbose=true" };
+	json_t *body = post_proposal(registry, target, proposal, why);
+	json_t *verdict = json_object_get(body, "is_compatible"), *reasons = json_object_get(body, "messages");
+
+	if (!body && lacks_subject_or_version(registry))
+		return json_pack("{s:b, s:[]}", "compatible", true, "reasons");
+	if (!body)
+		return NULL;
+	json_t *result = NULL;
+
+	if (json_is_boolean(verdict))
+		result = json_pack("{s:O, s:o}", "compatible", verdict, "reasons",
+				   reasons ? keep_elements(json_incref(reasons), JSON_STRING) : json_array());
+	else
+		(void)snprintf(why, SCHEMA_WHY_BYTES, "the registry's response has no verdict");
+	json_decref(body);
+	return result;
+}
+
+json_t *registry_register(struct registry *registry, const char *subject, const json_t *proposal, char *why)
+{
+	const struct target target = { .start = "/subjects/", .subject = subject, .end = "/versions" };
+	json_t *body = post_proposal(registry, target, proposal, why);
+	json_int_t id = json_integer_value(json_object_get(body, "id"));
+	json_int_t version = json_integer_value(json_object_get(body, "version"));
+
+	if (body && id <= 0)
+		(void)snprintf(why, SCHEMA_WHY_BYTES, "the registry's response has no id");
+	json_decref(body);
+	if (id <= 0)
+		return NULL;
+	if (version <= 0) {	/* older registries respond with the id alone */
+		json_t *found = registry_look_up(registry, subject, proposal, why);
+
+		version = json_integer_value(json_object_get(found, "version"));
+		json_decref(found);
+	}
+	return json_pack("{s:I, s:o*}", "id", id, "version", version > 0 ? json_integer(version) : NULL);
+}
+
+bool registry_has_refused_as_incompatible(const struct registry *registry)
+{
+	return registry->status == 409;
+}
+
+json_t *registry_get_level(struct registry *registry, const char *subject, char *why)
+{
+	const struct target target = { .start = subject ? "/config/" : "/config", .subject = subject };
+	json_t *body = call(registry, target, JSON_OBJECT, why);
+	json_t *level = json_incref(json_object_get(body, "compatibilityLevel"));
+	bool is_inherited = subject && !level &&
+			    (body || registry->error_code == LEVEL_NOT_SET || registry->error_code == SUBJECT_NOT_FOUND);
+
+	if (body)
+		(void)snprintf(why, SCHEMA_WHY_BYTES, "the registry's response has no compatibility level");
+	json_decref(body);
+	if (json_is_string(level))
+		return level;
+	json_decref(level);
+	return is_inherited ? json_null() : NULL;
+}
+
+bool registry_set_level(struct registry *registry, const char *subject, const char *level, char *why)
+{
+	const struct target target = { .start = subject ? "/config/" : "/config", .subject = subject,
+				       .method = level ? "PUT" : "DELETE" };
+	json_t *body = level ? call_with_body(registry, target, json_pack("{s:s}", "compatibility", level), why) :
+			       call(registry, target, JSON_OBJECT, why);
+	bool was_not_set = !level && (registry->error_code == LEVEL_NOT_SET || lacks_subject_or_version(registry));
+
+	json_decref(body);
+	return registry->status == 200 ? body || !level : was_not_set;
+}
+
+json_t *registry_delete(struct registry *registry, const char *subject, int64_t version, bool is_permanent, char *why)
+{
+	char end[48];
+	struct target target = { .start = "/subjects/", .subject = subject, .end = version > 0 ? end : NULL,
+				 .method = "DELETE" };
+	json_type expected = version > 0 ? JSON_INTEGER : JSON_ARRAY;
+
+	(void)snprintf(end, sizeof end, "/versions/%lld", (long long)version);
+	json_t *body = call(registry, target, expected, why);
+	bool is_soft_deleted = body || lacks_subject_or_version(registry) ||
+			       registry->error_code == SUBJECT_SOFT_DELETED ||
+			       registry->error_code == VERSION_SOFT_DELETED;
+
+	if (is_permanent && is_soft_deleted) {
+		json_decref(body);
+		target.query = "permanent=true";
+		body = call(registry, target, expected, why);
+	}
+	return json_is_integer(body) ? json_pack("[o]", body) : keep_elements(body, JSON_INTEGER);
 }

@@ -1,4 +1,4 @@
-/* registry.h - reads from a schema registry that has Confluent's API. Calls block. */
+/* registry.h - the client of a schema registry that has Confluent's API. Calls block. */
 #ifndef SCHEMA_REGISTRY_H
 #define SCHEMA_REGISTRY_H
 
@@ -57,5 +57,25 @@ bool registry_has_denied_existence(const struct registry *registry);
 bool registry_has_failed_definitely(const struct registry *registry);
 /* The definition (protocol.h) of such a schema, with all that it refers to. */
 json_t *registry_resolve(struct registry *registry, const json_t *schema, char *why);
+
+/*
+ * A proposal is a schema that may not be registered yet: { type, schema, references: [{ name, subject, version }] }.
+ * The references may be missing.
+ */
+
+/* The subject's version that has this schema, as from registry_get_version(), or JSON's null if none has. */
+json_t *registry_look_up(struct registry *registry, const char *subject, const json_t *proposal, char *why);
+/* { compatible, reasons: [TEXT] }, by the subject's compatibility level. Nothing is changed. */
+json_t *registry_check(struct registry *registry, const char *subject, const json_t *proposal, char *why);
+/* { id, version }, also if the subject had the schema before. The version is missing if it could not be read. */
+json_t *registry_register(struct registry *registry, const char *subject, const json_t *proposal, char *why);
+/* Whether registry_register() has failed because of the compatibility level. registry_check() lists all reasons. */
+bool registry_has_refused_as_incompatible(const struct registry *registry);
+/* A string such as "BACKWARD", or JSON's null if the subject has no level of its own. Subject NULL: the default. */
+json_t *registry_get_level(struct registry *registry, const char *subject, char *why);
+/* Level NULL removes it. */
+bool registry_set_level(struct registry *registry, const char *subject, const char *level, char *why);
+/* An array of the deleted versions. Version 0 is the whole subject. A permanent deletion includes the soft one. */
+json_t *registry_delete(struct registry *registry, const char *subject, int64_t version, bool is_permanent, char *why);
 
 #endif
