@@ -184,9 +184,13 @@ static int32_t avoid_broken_links(struct planner *k, const struct meta_part *p)
 	return partition_better_connected_leader(p, k->m);
 }
 
+/* A replica that a reassignment is about to remove is no successor: the next rule would hand the leadership back. */
 static int32_t avoid_bad_disk(struct planner *k, const struct meta_part *p)
 {
-	return partition_leader_with_better_disk(p, k->m);
+	struct meta_part next = *p;
+
+	partition_finish_reassignment(&next);
+	return partition_leader_with_better_disk(next.leader == p->leader ? &next : p, k->m);
 }
 
 /* Simply ending the reassignment would depose the leader, and lose what it has acknowledged with acks=1. */

@@ -265,6 +265,20 @@ Test(elections, a_healthy_leader_is_never_replaced_by_force)
 	cr_assert(p.leader == 3 && partition_removal_needs_syncs(&p, bed.m));
 }
 
+Test(elections, a_bad_disk_does_not_give_way_to_a_replica_that_is_about_to_be_removed)
+{
+	open_partition(IDS(1, 2, 3), 2);
+	meta_broker(bed.m, 2)->disk = meta_broker(bed.m, 3)->disk = META_DISK_FAILING;
+	cr_assert(partition_reassign(&p, &IDS(3, 2)));
+	store();
+	run_controller(2000);
+	cr_assert(p.leader == 1 && p.hands_over && p.successor == 3);
+	handover_complete(&p, bed.m);
+	store();
+	run_controller(3000);
+	cr_assert(p.leader == 3 && !p.hands_over && partition_removal_needs_syncs(&p, bed.m));
+}
+
 Test(elections, a_successor_that_stops_is_replaced)
 {
 	open_partition(IDS(1, 2, 3), 2);
