@@ -274,25 +274,29 @@ bool load_profiles_differ(const double *a, const double *b, uint32_t brokers_n)
 	return false;
 }
 
-/*
- * Whether each broker's traffic lies between the least and the most that it has in the other profiles. gap is the part
- * of the day that was not measured. One that hides a peak would make a usual day look quiet, and have replicas copied.
- */
-static bool is_within(const double *profile, double gap, double *const *others, uint32_t others_n, uint32_t brokers_n)
-{
-	double with_hidden_peak = 1 + gap * (PEAK_FACTOR - 1);
+struct day_profile {
+	double *measured;
+	double most;			/* the factor by which a peak in the time that was not measured would raise it */
+};
 
+/*
+ * Whether each broker's traffic lies between the least and the most that it has on the other days. A gap that hides a
+ * peak would make that day look quiet and the next one busy, and each would have replicas copied.
+ */
+static bool is_within(const struct day_profile *day, const struct day_profile *others, uint32_t others_n,
+		      uint32_t brokers_n)
+{
 	for (enum balance_measure m = 0; m < BALANCE_BYTES; m++) {	/* logs that only grow would never be */
 		double margin = 0;
 
 		for (uint32_t k = 0; k < others_n; k++)
-			margin += TOLERANCE * mean_of(others[k], brokers_n, m) / others_n;
+			margin += TOLERANCE * mean_of(others[k].measured, brokers_n, m) / others_n;
 		for (size_t i = m; i < (size_t)brokers_n * BALANCE_MEASURES; i += BALANCE_MEASURES) {
 			bool has_lower = false, has_higher = false;
 
 			for (uint32_t k = 0; k < others_n; k++) {
-				has_lower |= others[k][i] <= profile[i] * with_hidden_peak + margin;
-				has_higher |= others[k][i] >= profile[i] - margin;
+				has_lower |= others[k].measured[i] <= day->measured[i] * day->most + margin;
+				has_higher |= others[k].measured[i] * others[k].most >= day->measured[i] - margin;
 			}
 			if (!has_lower || !has_higher)
 				return false;
@@ -310,28 +314,35 @@ void load_week_release(struct load_week *week)
 		clear_day(&week->days[i]);
 }
 
+static struct day_profile describe_day(const struct load_week *week, const struct load_day *day, const struct survey *s)
+{
+	double gap = 1 - (double)day->measured_ms / (double)week->day_ms;
+
+	return (struct day_profile){ .measured = profile_day(day, s), .most = 1 + gap * (PEAK_FACTOR - 1) };
+}
+
 /* WEEK-2 and WEEK-3, before today takes the place of the same day of the week before. */
 static int64_t choose_first_day(const struct load_week *week, const struct survey *s)
 {
-	double *today = profile_day(&week->today, s), *earlier[LOAD_WEEK_DAYS], *week_before = NULL;
-	double gap = 1 - (double)week->today.measured_ms / (double)week->day_ms;
+	struct day_profile today = describe_day(week, &week->today, s), earlier[LOAD_WEEK_DAYS];
+	const struct day_profile *week_before = NULL;
 	int64_t first_day = week->first_day;
 	uint32_t n = 0;
 
 	for (int i = 0; i < LOAD_WEEK_DAYS; i++) {
 		if (week->days[i].measured_ms == 0)
 			continue;
-		earlier[n++] = profile_day(&week->days[i], s);
+		earlier[n++] = describe_day(week, &week->days[i], s);
 		if (i == week->today.number % LOAD_WEEK_DAYS)
-			week_before = earlier[n - 1];
+			week_before = &earlier[n - 1];
 	}
-	if (week_before && is_within(today, gap, &week_before, 1, s->brokers_n))
+	if (week_before && is_within(&today, week_before, 1, s->brokers_n))
 		first_day = 0;
-	else if (!is_within(today, gap, earlier, n, s->brokers_n))
+	else if (!is_within(&today, earlier, n, s->brokers_n))
 		first_day = week->today.number + 1;
 	while (n > 0)
-		mem_free(earlier[--n]);
-	mem_free(today);
+		mem_free(earlier[--n].measured);
+	mem_free(today.measured);
 	return first_day;
 }
 
