@@ -366,8 +366,13 @@ void monitor_update(struct cluster *cluster)
 	monitor->has_new_metadata = false;
 	credentials_update(cluster, meta_cache_client(monitor->cache));
 	for (struct node *node = cluster->nodes; node; node = node->next) {
+		bool was_starting = node->kind == NODE_BROKER && node->process.running && !node->has_served;
+
 		node->obstacle[0] = 0;
 		launcher->calls->poll(launcher, node, &node->process);
+		/* Its registration may still be on the way, and would pass for that of the next process. */
+		if (was_starting && !node->process.running)
+			node->trusted_from_ms = now + CACHE_LAG_MS;
 		if (node->process.is_stop_withdrawn)
 			forget_stop(node);
 		if (!node->process.running) {
