@@ -24,14 +24,16 @@
 #define CLAIM_RENEWAL_MS 5000		/* a broker that has run this long has asked for a new claim */
 #define START_FAILURES_MAX 3		/* of one node while its cluster is being created */
 
+/* A transient broker belongs to the operation that adds or removes it. */
 static enum step_result wait_until_serving(struct operation *op, enum node_kind kind)
 {
 	int total = 0, serving = 0;
 
 	for (const struct node *node = op->cluster->nodes; node; node = node->next) {
-		total += node->kind == kind;
-		if (node->kind == kind && monitor_surely_serves(node))
-			serving++;
+		if (node->kind != kind || node_get_transient(node))
+			continue;
+		total++;
+		serving += monitor_surely_serves(node);
 	}
 	step_set_detail(op, "%d of %d %s serve", serving, total, kind == NODE_BROKER ? "brokers" : "quorum nodes");
 	return serving == total ? STEP_DONE : STEP_WAIT;
@@ -157,6 +159,9 @@ static void restart_node(struct operation *op, struct node *node)
 	struct launcher *launcher = op->cluster->control->launcher;
 	char why[CONTROL_WHY_BYTES];
 
+	/* The deletion of a removed broker's volume may already be on its way. */
+	if (node_get_transient(node))
+		return;
 	if (!node->process.running && launcher->calls->volume_state(launcher, node) == VOLUME_FORMATTED &&
 	    trial_start_node(node, why) != OK)
 		step_set_detail(op, "%s: %s", node->name, why);

@@ -192,7 +192,7 @@ static enum step_result remove_brokers(struct operation *op)
 		return STEP_WAIT;
 	const struct meta_broker *broker = meta_broker(meta, node->id);
 
-	if (node->process.running || (broker && broker->registered)) {	/* started by a resume */
+	if (node->process.running || (broker && broker->registered)) {	/* its platform has started it again */
 		operation_return_to_step(op, "MOVE_PARTITIONS");
 		return STEP_WAIT;
 	}
