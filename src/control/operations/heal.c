@@ -516,14 +516,17 @@ static void begin_healing(struct node *node, const struct fault *fault)
 	log_os("control", LOG_OS_WARN, "healing a node", detail, NULL);
 }
 
-/* A node that responds without a leader shows that the others are really gone. In the end one is tried regardless. */
+/*
+ * A node that responds without a leader shows that the others are really gone. In the end one at a time is tried
+ * regardless. A healing can wait for good, so a node that its platform finds unready too need not wait for its turn.
+ */
 static bool is_quorum_fault_in_doubt(const struct node *node)
 {
 	bool is_confirmed = false, may_try = control_now_ms() - node->responded_ms > DOUBT_MS;
 
 	for (const struct node *other = node->cluster->nodes; other->kind == NODE_QUORUM; other = other->next) {
 		is_confirmed |= other != node && other->leaderless;
-		may_try &= !operation_find_for_node(other);
+		may_try &= node->process.is_unready || !operation_find_for_node(other);
 	}
 	return !monitor_has_majority(node->cluster, node) && !is_confirmed && !may_try;
 }
