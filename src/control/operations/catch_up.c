@@ -118,6 +118,8 @@ static bool adopt_broker(struct cluster *cluster, const struct meta *meta, char 
 		return false;
 	}
 	node_mark_volume_served(node, true);
+	/* Its pod may have a change that was still being tried, so that pod is repeated only once it has served. */
+	node_put_served_pod(node, json_string("unknown"));
 	monitor_add_node(node);
 	include_in_update(node);
 	set_in_specs(cluster, "numberOfBrokerNodes", json_integer(node->id));
