@@ -429,8 +429,9 @@ static bool is_awaited(const struct machine *m)
 {
 	const struct node *node = cluster_find_node(w.cluster, NODE_BROKER, m->id);
 
-	return node && !node->has_served && !node->stop_requested &&
-	       (operation_find_for_node(node) || !node_get_volume_served(node));
+	if (!node || node->has_served)
+		return false;
+	return !node_get_volume_served(node) || (operation_find_for_node(node) && !node->stop_requested);
 }
 
 static void check_promptness(struct machine *m, uint64_t elapsed_ms)
