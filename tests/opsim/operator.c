@@ -330,6 +330,19 @@ static bool kill_frozen_container(struct machine *m)
 	return true;
 }
 
+/*
+ * While brokers keep crashing, an update waits an hour for its timeout, which takes more ticks than a run has. An
+ * operator who has the cure cancels it.
+ */
+static bool make_way_for_repair(void)
+{
+	const struct operation *op = update_find_running(w.cluster);
+
+	if (op && w.now_ms - w.calm_ms > 10 * MINUTE && control_now_ms() - op->progress_ms > 10 * MINUTE)
+		call_cluster("PUT", "/cancel", json_object());
+	return !op;
+}
+
 /* A store that was restored during a change does not know that it must undo it. An upgrade restarts all nodes. */
 static bool repeat_upgrade(const struct machine *m)
 {
@@ -338,7 +351,9 @@ static bool repeat_upgrade(const struct machine *m)
 	bool crashes_later = m->template == m->earlier_settings[2] && partitions &&
 			     strcmp(partitions, CRASHES_LATER) == 0;
 
-	if (!(has_bad_image || crashes_later) || update_find_running(w.cluster))
+	if (!(has_bad_image || crashes_later))
+		return false;
+	if (crashes_later ? !make_way_for_repair() : update_find_running(w.cluster) != NULL)
 		return false;
 	policies_correct_image();
 	return update("/software", json_object());
@@ -369,7 +384,7 @@ bool operator_repair(void)
 	const char *partitions = json_string_value(json_object_get(properties, "num.partitions"));
 
 	/* No update can see that brokers crash only later, if it ends before they do. */
-	return partitions && strcmp(partitions, CRASHES_LATER) == 0 && !update_find_running(w.cluster) &&
+	return partitions && strcmp(partitions, CRASHES_LATER) == 0 && make_way_for_repair() &&
 	       update("/configuration", json_pack("{s:o}", "configurationInfo",
 						  choose_configuration(GOOD_CONFIGURATIONS)));
 }
