@@ -9,7 +9,7 @@ RUN autoreconf -fi .. && ../configure CFLAGS=-O2 && make -j"$(nproc)" && ../pack
 FROM scratch
 COPY --from=build /rootfs /
 USER 10001:10001
-ENV PATH=/usr/bin MOLDAU_ENV_FILE=/var/lib/moldau/moldau-data/aws.env
+ENV PATH=/usr/local/bin:/usr/bin MOLDAU_ENV_FILE=/var/lib/moldau/moldau-data/aws.env
 WORKDIR /var/lib/moldau
 VOLUME /var/lib/moldau
 EXPOSE 9080 9092 29092
