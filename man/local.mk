@@ -8,6 +8,7 @@ CLEANFILES += %D%/moldau-broker.conf.5
 EXTRA_DIST += tools/build/settings-man.awk
 %D%/moldau-broker.conf.5: proto/settings.def tools/build/settings-man.awk
 	$(AM_V_GEN)$(MKDIR_P) %D% && $(AWK) -f $(srcdir)/tools/build/settings-man.awk $(srcdir)/proto/settings.def >$@
+dist_man_MANS += %D%/moldau-schemas.1
 dist_man_MANS += %D%/moldau-acls.1 %D%/moldau-users.1 %D%/moldau-quotas.1 %D%/moldau-configs.1
 dist_man_MANS += %D%/moldau-transactions.1 %D%/moldau-profile.1 %D%/moldau-schema.8 %D%/moldau-channel.8
 dist_man_MANS += %D%/moldau-brokers.1 %D%/moldau-debug.1 %D%/moldau-health.1 %D%/moldau-rebalance.1

@@ -133,6 +133,7 @@ int cmd_restore(int argc, char **argv);
 int cmd_topics(int argc, char **argv);
 int cmd_produce(int argc, char **argv);
 int cmd_consume(int argc, char **argv);
+int cmd_schemas(int argc, char **argv);
 int cmd_perf(int argc, char **argv);
 int cmd_groups(int argc, char **argv);
 int cmd_transactions(int argc, char **argv);

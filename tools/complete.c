@@ -10,6 +10,7 @@
 #include "tools/control/channels.h"
 #include "tools/control/msk_client.h"
 #include "tools/profile/profile_file.h"
+#include "tools/records/registry_client.h"
 
 #define OFFER_FILES 1
 #define VERBS_MAX 32
@@ -57,6 +58,22 @@ static void offer_groups(const struct completion *s)
 	for (size_t i = 0; i < json_array_size(names); i++)
 		offer(s, str_of(json_string_value(json_array_get(names, i))));
 	json_decref(names);
+}
+
+static void offer_subjects(const struct completion *s)
+{
+	char why[SCHEMA_WHY_BYTES];
+	struct registry *registry;
+	struct kc *k;
+
+	if (registry_client_require(&s->c, &registry, &k) != CLI_OK)
+		return;
+	json_t *names = registry_list_subjects(registry, why);
+
+	for (size_t i = 0; i < json_array_size(names); i++)
+		offer(s, str_of(json_string_value(json_array_get(names, i))));
+	json_decref(names);
+	registry_free(registry);
 }
 
 static void offer_clusters(const struct completion *s)
@@ -121,10 +138,16 @@ static const struct {
 	{ "top --sort", NULL, "bytes requests errors throttled" },
 	{ "@(top|clients) --@(broker|limit|interval|since|principal|client-id|address)", NULL, "" },
 	{ "consume --filter", NULL, "" },
+	{ "schemas --type", NULL, "avro protobuf json" },
+	{ "schemas --set", NULL,
+	  "BACKWARD BACKWARD_TRANSITIVE FORWARD FORWARD_TRANSITIVE FULL FULL_TRANSITIVE NONE default" },
+	{ "schemas --@(version|id|reference|registry)", NULL, "" },
 	{ "* --*", offer_files, NULL },
 	{ "@(topics|clusters|channels|profile) @(create|attach|list*) *", NULL, "" },
 	{ "groups list *", NULL, "" },
 	{ "@(topics|produce|consume|perf) *", offer_topics, NULL },
+	{ "schemas * 1", offer_subjects, NULL },
+	{ "schemas @(register|check) 2", offer_files, NULL },
 	{ "groups import 2", offer_files, NULL },
 	{ "groups *", offer_groups, NULL },
 	{ "clusters @(import-ca 1|configure 2)", offer_files, NULL },

@@ -309,8 +309,7 @@ static int reach_any_broker(struct kc *k)
 	return err;
 }
 
-static struct kc *open_client(const struct cli *c, void (*resolve)(const struct cli *, struct client_config *),
-			      bool keeps_own_id)
+struct kc *kc_open_with_config(const struct cli *c, const struct client_config *config)
 {
 	static const struct kafka_client_security security = { get_tls, get_credential, NULL };
 	const char *env = getenv("MOLDAU_BOOTSTRAP");
@@ -318,9 +317,7 @@ static struct kc *open_client(const struct cli *c, void (*resolve)(const struct 
 
 	k->next = opened;
 	opened = k;
-	resolve(c, &k->config);
-	if (keeps_own_id)
-		k->config.client_id = NULL;
+	k->config = *config;
 	k->timeout_ms = (int)cli_number(c, "timeout", 30, 1, 3600) * 1000;
 	const char *bootstrap = client_config_bootstrap(&k->config, c, env && *env ? env : "127.0.0.1:9092");
 
@@ -350,17 +347,27 @@ static struct kc *open_client(const struct cli *c, void (*resolve)(const struct 
 
 struct kc *kc_open(const struct cli *c)
 {
-	return open_client(c, destination_resolve, false);
+	struct client_config config;
+
+	destination_resolve(c, &config);
+	return kc_open_with_config(c, &config);
 }
 
 struct kc *kc_open_with_own_id(const struct cli *c)
 {
-	return open_client(c, destination_resolve, true);
+	struct client_config config;
+
+	destination_resolve(c, &config);
+	config.client_id = NULL;
+	return kc_open_with_config(c, &config);
 }
 
 struct kc *kc_open_for_access(const struct cli *c)
 {
-	return open_client(c, destination_resolve_for_access, false);
+	struct client_config config;
+
+	destination_resolve_for_access(c, &config);
+	return kc_open_with_config(c, &config);
 }
 
 void kc_close(struct kc *k)

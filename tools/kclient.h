@@ -36,6 +36,8 @@ enum kc_retry {				/* what is repeated until --timeout is over */
 
 /* Connects to the cluster of profile/destination.h. NULL: the error was printed; exit CLI_UNREACHABLE. */
 struct kc *kc_open(const struct cli *c);
+/* The same with a configuration from destination_resolve(), which it takes over. */
+struct kc *kc_open_with_config(const struct cli *c, const struct client_config *config);
 /* The same whatever client.id says: brokers advertise Moldau's own requests only to the command's id. */
 struct kc *kc_open_with_own_id(const struct cli *c);
 /*

@@ -110,6 +110,7 @@ moldau_SOURCES += %D%/complete.c %D%/complete.h %D%/topic_selection.c %D%/topic_
 moldau_SOURCES += %D%/backup/restore_point.c %D%/backup/restore_point.h
 moldau_SOURCES += %D%/admin/topic_deletion.c %D%/admin/topic_deletion.h
 moldau_SOURCES += %D%/admin/topic_move.c %D%/admin/topic_move.h %D%/control/clusters_rebalancing.c
+moldau_SOURCES += %D%/records/registry_client.c %D%/records/registry_client.h %D%/records/subjects.c
 moldau_SOURCES += %D%/records/perf.c %D%/records/perf.h %D%/records/perf_lane.c
 moldau_SOURCES += %D%/tier/decisions.c %D%/tier/decisions.h
 moldau_SOURCES += %D%/mirror/mirror.c %D%/mirror/mirror.h %D%/mirror/output.c %D%/mirror/source.c \

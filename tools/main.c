@@ -47,6 +47,7 @@ static const struct {
 	{ DATA, "topics", cmd_topics, "list, create, describe, alter, delete topics; add partitions" },
 	{ DATA, "produce", cmd_produce, "send lines of the standard input to a topic" },
 	{ DATA, "consume", cmd_consume, "print the records of a topic" },
+	{ DATA, "schemas", cmd_schemas, "list, show, register, check, delete schemas" },
 	{ DATA, "groups", cmd_groups, "list, describe, delete consumer groups" },
 	{ DATA, "transactions", cmd_transactions, "list and describe transactions, find and abort hanging ones" },
 	{ DATA, "perf", cmd_perf, "measure throughput and end-to-end latency" },

@@ -266,6 +266,11 @@ static json_t *call(struct registry *registry, struct target target, json_type e
 	return body;
 }
 
+bool registry_was_unreachable(const struct registry *registry)
+{
+	return registry->status < 0;
+}
+
 bool registry_has_denied_existence(const struct registry *registry)
 {
 	return registry->status == 404;
@@ -348,6 +353,13 @@ json_t *registry_list_versions(struct registry *registry, const char *subject, c
 	const struct target target = { .start = "/subjects/", .subject = subject, .end = "/versions" };
 
 	return keep_elements(get_even_if_deleted(registry, target, JSON_ARRAY, why), JSON_INTEGER);
+}
+
+json_t *registry_list_live_versions(struct registry *registry, const char *subject, char *why)
+{
+	const struct target target = { .start = "/subjects/", .subject = subject, .end = "/versions" };
+
+	return keep_elements(call(registry, target, JSON_ARRAY, why), JSON_INTEGER);
 }
 
 json_t *registry_list_uses(struct registry *registry, int32_t id, const char *subject, char *why)

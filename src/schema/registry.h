@@ -36,6 +36,8 @@ void registry_free(struct registry *registry);
 json_t *registry_list_subjects(struct registry *registry, char *why);
 /* An array of numbers. Those of a subject that was soft-deleted are listed too. */
 json_t *registry_list_versions(struct registry *registry, const char *subject, char *why);
+/* The same, but a subject that was soft-deleted does not exist. */
+json_t *registry_list_live_versions(struct registry *registry, const char *subject, char *why);
 /*
  * { id, subject, version, type, schema, references: [{ name, subject, version }] }. Version 0 is the latest; another
  * may have been soft-deleted. The subjects of references are qualified with their context.
@@ -48,6 +50,8 @@ json_t *registry_get_version(struct registry *registry, const char *subject, int
 json_t *registry_get_schema(struct registry *registry, struct schema_id id, const char *subject, char *why);
 /* The versions that have this schema: [{ subject, version }]. */
 json_t *registry_list_uses(struct registry *registry, int32_t id, const char *subject, char *why);
+/* Whether the last call has failed without a response. */
+bool registry_was_unreachable(const struct registry *registry);
 /* Whether the last call has failed because the registry has no such thing. */
 bool registry_has_denied_existence(const struct registry *registry);
 /*

@@ -471,7 +471,7 @@ static int connect_and_run(struct consumer *s, bool only_committed)
 	s->k = kc_open(s->c);
 	if (!s->k)
 		return CLI_UNREACHABLE;
-	int st = printer_open_schemas(s->printer, kc_config(s->k));
+	int st = printer_open_schemas(s->printer, s->k);
 	const char *level = client_config_get(kc_config(s->k), "isolation.level");
 
 	reader_init(&s->reader, s->k);

@@ -301,9 +301,9 @@ struct printer *printer_new(const struct cli *c)
 	return NULL;
 }
 
-int printer_open_schemas(struct printer *p, const struct client_config *config)
+int printer_open_schemas(struct printer *p, struct kc *k)
 {
-	int status = schemas_open(&p->schemas, p->c, config, false);
+	int status = schemas_open(&p->schemas, p->c, k, false);
 
 	schemas_init_field(&p->schemas, PART_KEY, &p->fields[PART_KEY]);
 	schemas_init_field(&p->schemas, PART_VALUE, &p->fields[PART_VALUE]);

@@ -395,7 +395,7 @@ static int send_input(struct producer *p)
 
 static int run(struct producer *p)
 {
-	int st = record_input_open_schemas(&p->input, kc_config(p->k));
+	int st = record_input_open_schemas(&p->input, p->k);
 
 	if (st != CLI_OK)
 		return st;

@@ -53,9 +53,9 @@ bool record_input_init(struct record_input *input, const struct cli *c)
 	return true;
 }
 
-int record_input_open_schemas(struct record_input *input, const struct client_config *config)
+int record_input_open_schemas(struct record_input *input, struct kc *k)
 {
-	int status = schemas_open(&input->schemas, input->c, config, true);
+	int status = schemas_open(&input->schemas, input->c, k, true);
 
 	schemas_init_field(&input->schemas, PART_KEY, &input->fields[PART_KEY]);
 	schemas_init_field(&input->schemas, PART_VALUE, &input->fields[PART_VALUE]);

@@ -40,7 +40,7 @@ struct record_input {
 /* Returns false after an error message about an option. */
 bool record_input_init(struct record_input *input, const struct cli *c);
 /* Once the cluster's settings are known. Returns the exit status. */
-int record_input_open_schemas(struct record_input *input, const struct client_config *config);
+int record_input_open_schemas(struct record_input *input, struct kc *k);
 /* Says what has become of decoded text. */
 void record_input_report(const struct record_input *input);
 void record_input_release(struct record_input *input);

@@ -1,29 +1,16 @@
 /* schemas.c - see schemas.h. */
 #include "schemas.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "base/conf.h"
 #include "base/mem.h"
 #include "base/vector.h"
-#include "os/disk/file_os.h"
+#include "registry_client.h"
 #include "schema/schema_file.h"
 
 const char *const part_names[PARTS] = { "key", "value" };
-
-static json_t *read_file(const char *path)
-{
-	size_t len;
-	char *text = file_read_text(path, &len);
-	json_t *string = text ? json_stringn(text, len) : NULL;
-
-	if (!string)
-		cli_error(path, text ? "the file is not UTF-8" : strerror(errno), NULL);
-	mem_free(text);
-	return string;
-}
 
 static struct schema *load_file(const struct cli *c, const char *path, const char *message)
 {
@@ -86,24 +73,6 @@ static int load_schema(struct schemas *schemas, const struct cli *c, enum record
 	return is_file ? CLI_USAGE : CLI_FAILED;
 }
 
-static bool open_registry(struct schemas *schemas, const struct client_config *config)
-{
-	const char *login = client_config_get(config, REGISTRY_USER_INFO), *ca = client_config_get(config, REGISTRY_CA);
-	size_t user_len = login ? strcspn(login, ":") : 0;
-	char *user = login ? mem_strdup(login, user_len) : NULL, why[SCHEMA_WHY_BYTES];
-	json_t *ca_pem = ca ? read_file(ca) : NULL;
-	const struct registry_settings settings = { .url = client_config_get(config, REGISTRY_URL), .user = user,
-						    .password = login && login[user_len] ? login + user_len + 1 : NULL,
-						    .token = client_config_get(config, REGISTRY_TOKEN),
-						    .ca_pem = json_string_value(ca_pem) };
-
-	if ((!ca || ca_pem) && !(schemas->serde.registry = registry_open(&settings, why)))
-		cli_error(why, NULL, "A user and a password go into -X " REGISTRY_USER_INFO "=USER:PASSWORD.");
-	json_decref(ca_pem);
-	mem_free(user);
-	return schemas->serde.registry != NULL;
-}
-
 static bool read_type(const struct cli *c, enum record_part part, enum primitive *ret)
 {
 	const char *name = cli_value(c, part == PART_KEY ? "key-type" : "value-type", NULL);
@@ -130,17 +99,17 @@ static bool check_raw(const struct cli *c)
 	return true;
 }
 
-int schemas_open(struct schemas *schemas, const struct cli *c, const struct client_config *config, bool encodes)
+int schemas_open(struct schemas *schemas, const struct cli *c, struct kc *k, bool encodes)
 {
 	if (cli_has(c, "raw"))
 		return !encodes || check_raw(c) ? CLI_OK : CLI_USAGE;
 	if (!read_type(c, PART_KEY, &schemas->types[PART_KEY]) ||
 	    !read_type(c, PART_VALUE, &schemas->types[PART_VALUE]))
 		return CLI_USAGE;
-	if (client_config_get(config, REGISTRY_URL) && !open_registry(schemas, config))
-		return CLI_USAGE;
-	int status = load_schema(schemas, c, PART_KEY, encodes);
+	int status = registry_client_open(k, &schemas->serde.registry);
 
+	if (status == CLI_OK)
+		status = load_schema(schemas, c, PART_KEY, encodes);
 	return status == CLI_OK ? load_schema(schemas, c, PART_VALUE, encodes) : status;
 }
 

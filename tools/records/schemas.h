@@ -4,6 +4,7 @@
 
 #include "schema/field.h"
 #include "tools/client_config.h"
+#include "tools/kclient.h"
 
 enum record_part { PART_KEY, PART_VALUE, PARTS };
 
@@ -16,7 +17,7 @@ struct schemas {			/* starts zeroed */
 };
 
 /* Loads what the options name. Subjects are only for encoding. Returns the exit status; errors are printed. */
-int schemas_open(struct schemas *schemas, const struct cli *c, const struct client_config *config, bool encodes);
+int schemas_open(struct schemas *schemas, const struct cli *c, struct kc *k, bool encodes);
 /* Initializes a field that is read as the options say. */
 void schemas_init_field(struct schemas *schemas, enum record_part part, struct field *ret);
 void schemas_release(struct schemas *schemas);
