@@ -18,11 +18,6 @@ static char *read_file(void *ctx, const char *path)
 	return text ? mem_strdup(text, strlen(text)) : NULL;
 }
 
-static bool may_exist(void *ctx, const char *path)
-{
-	return ctx && !strstr(path, "server.properties");
-}
-
 static void check_result(struct kafka_variables *variables)
 {
 	struct security_settings security;
@@ -52,7 +47,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	struct kafka_variables_input input = {
 		.environment = environment,
 		.read_file = read_file,
-		.may_exist = may_exist,
 	};
 	struct kafka_variables variables;
 

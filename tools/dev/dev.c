@@ -27,11 +27,13 @@
 #include "dev_control.h"
 #include "dev_launcher.h"
 #include "dev_probe.h"
+#include "dev_properties.h"
 #include "dev_startup.h"
 #include "dev_variables.h"
 #include "os/cpu_os.h"
 #include "os/net/listen_os.h"
 #include "os/shm_os.h"
+#include "tools/profile/local_broker.h"
 
 #define TEXT_MAX (PATH_MAX + 64)
 #define QUORUM_MAX 5
@@ -59,6 +61,7 @@ struct dev {
 	char variables_path[TEXT_MAX + 32];		/* the settings from Kafka's variables, for the broker */
 	struct dev_startup_options startup_options;	/* broker_port 0: the probe on --port is enough */
 	struct dev_startup *startup;
+	bool is_in_container;				/* --container */
 };
 
 /* ---- folders, ports, command lines ---------------------------------------------------------- */
@@ -337,13 +340,18 @@ static bool plan_startup(struct dev *d, const struct conf *conf, const struct se
 	const struct kafka_variables *kafka = &d->variables.kafka;
 	struct conf_listener v[CONF_LISTENERS_MAX];
 	char why[CONF_ERR_BYTES];
+	bool is_needed = kafka->has_listeners || kafka->topics_n > 0;
 
-	if (!kafka->has_listeners && kafka->topics_n == 0)
+	if (!is_needed && !(d->is_in_container && d->brokers == 1))
 		return true;
 	conf_listeners(conf, v, why);
 	const struct conf_listener *listener = &v[security->inter_broker];
+	bool is_usable = !security->listeners[security->inter_broker].tls && listener->port != 0 &&
+			 covers_loopback(listener->host);
 
-	if (security->listeners[security->inter_broker].tls || listener->port == 0 || !covers_loopback(listener->host))
+	if (!is_usable && !is_needed)
+		return true;
+	if (!is_usable)
 		return die("the topics of KAFKA_CREATE_TOPICS cannot be created",
 			   "that needs an inter-broker listener without TLS on 127.0.0.1",
 			   "Change inter.broker.listener.name, or create the topics with moldau topics create.");
@@ -593,17 +601,34 @@ static bool is_ready(void *user)
 }
 
 /* For who looks at the screen; by the name that this program was called by. */
-static void say_first_steps(const struct dev *d)
+static void say_first_steps(const struct dev *d, bool is_offered)
 {
 	const char *us = program_invocation_name;
 	char at[40] = "";
 
-	if (d->port != KAFKA_PORT)
+	if (d->port != KAFKA_PORT && !is_offered)
 		snprintf(at, sizeof at, " --bootstrap 127.0.0.1:%d", d->port);
 	fprintf(stderr, "\n  In another terminal, try:\n"
 		"    %s topics create hello --partitions 3 --if-not-exists%s\n"
 		"    echo \"hello, world\" | %s produce hello%s\n"
 		"    %s consume hello --from-beginning --count 1%s\n\n", us, at, us, at, us, at);
+}
+
+static bool offer_to_local_commands(const struct dev *d)
+{
+	if (!d->is_in_container || !d->startup)
+		return false;
+	return local_broker_offer(dev_launcher_loop(d->launcher), d->startup_options.broker_port,
+				  dev_startup_broker_key(d->startup));
+}
+
+/* Testcontainers, Quarkus and many scripts wait for one of these phrases in a container's log. */
+static void say_kafkas_start_messages(const struct dev *d)
+{
+	fprintf(stderr,
+		"moldau: ready, in the words of Kafka's log: Transitioning from RECOVERY to RUNNING; "
+		"Kafka Server started; Kafka broker started; [KafkaServer id=%d] started (kafka.server.KafkaServer)\n",
+		d->variables.kafka.node_id >= 0 && d->variables.kafka.settings.n > 0 ? d->variables.kafka.node_id : 1);
 }
 
 static void say_ready(void *user)
@@ -614,7 +639,9 @@ static void say_ready(void *user)
 	/* The image's health check looks for this descriptor. Unlike a file, it cannot outlive this process. */
 	(void)memfd_create("moldau-ready", MFD_CLOEXEC);
 	if (d->brokers > 0)
-		say_first_steps(d);
+		say_first_steps(d, offer_to_local_commands(d));
+	if (d->brokers > 0 && d->is_in_container)
+		say_kafkas_start_messages(d);
 	if (d->control.port)
 		dev_control_print_next_steps(&d->control, d->dir);
 
@@ -664,6 +691,8 @@ static const struct cli_option options[] = {
 	{ "workers", true, "N", "worker processes of each broker (default: cores / brokers)" },
 	{ "set", true, "NAME=VALUE", "a setting of all brokers; may be given several times" },
 	{ "kafka-variables", false, NULL, "read the variables of Kafka's images; a later --set overrides them" },
+	{ "kafka-properties", true, "FILE", "Kafka's server.properties, which overrides those; may be repeated" },
+	{ "container", false, NULL, "be the default broker of local commands, and log Kafka's start messages" },
 	{ "quorum", true, "N", "nodes of the quorum: 1 (default), 3 or 5" },
 	{ "no-broker", false, NULL, "the quorum only" },
 	{ "zookeeper-port", true, "PORT", "for ZooKeeper clients; the second node's is one higher, ..." },
@@ -708,8 +737,11 @@ int cmd_dev(int argc, char **argv)
 		cli_error("moldau dev takes no arguments", c.args[0], "See moldau dev --help.");
 		return CLI_USAGE;
 	}
+	if (!dev_properties_export(&c))
+		return CLI_USAGE;
 	const char *dir = d.variables.dir;
 
+	d.is_in_container = cli_has(&c, "container");
 	d.port = (int)cli_number(&c, "port", KAFKA_PORT, 1, 65535);
 	d.nodes = (int)cli_number(&c, "quorum", 1, 1, QUORUM_MAX);
 	d.brokers_given = cli_has(&c, "brokers");

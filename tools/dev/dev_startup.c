@@ -238,3 +238,8 @@ bool dev_startup_poll(struct dev_startup *startup)
 	close_connections(startup);
 	return true;
 }
+
+const uint8_t *dev_startup_broker_key(const struct dev_startup *startup)
+{
+	return startup->options.is_secured ? startup->broker_key : NULL;
+}

@@ -25,5 +25,7 @@ struct dev_startup_options {
 struct dev_startup *dev_startup_new(struct dev_launcher *launcher, const struct dev_startup_options *options);
 /* Takes the next step without blocking, and returns whether all are done. A refused topic stops the launcher. */
 bool dev_startup_poll(struct dev_startup *startup);
+/* Once all steps are done: the key with which it has logged in, or NULL if the broker is not secured. */
+const uint8_t *dev_startup_broker_key(const struct dev_startup *startup);
 
 #endif

@@ -30,13 +30,6 @@ static char *read_file(void *ctx, const char *path)
 	return file_read_text(path, NULL);
 }
 
-/* Behind a directory that this user cannot search, a file may exist too. */
-static bool may_exist(void *ctx, const char *path)
-{
-	(void)ctx;
-	return access(path, F_OK) == 0 || errno == EACCES;
-}
-
 static bool sets(const char *setting, const char *name)
 {
 	return strncmp(setting, name, strlen(name)) == 0 && setting[strlen(name)] == '=';
@@ -135,7 +128,6 @@ static bool translate(struct kafka_variables *kafka, const struct properties *ow
 		.environment = (const char *const *)environ,
 		.own_listeners = own_listeners,
 		.read_file = read_file,
-		.may_exist = may_exist,
 	};
 
 	if (kafka_variables_read(&input, kafka))

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "base/strings.h"
+#include "local_broker.h"
 #include "profile_file.h"
 #include "json/record.h"
 #include "tools/control/access_requests.h"
@@ -228,6 +229,9 @@ static void resolve(const struct cli *c, bool is_for_access, struct client_confi
 
 	if (choice.profile || choice.takes_current)
 		add_profile(&choice, ret);
+	/* Someone who gives security settings means a listener for clients. */
+	if (choice.takes_current && !ret->name[0] && !client_config_get(ret, "security.protocol"))
+		local_broker_find(&ret->properties);
 	const char *managed = choice.cluster ? choice.cluster : client_config_get(ret, MANAGED_CLUSTER);
 
 	if (managed && !cli_has(c, "bootstrap")) {

@@ -103,7 +103,7 @@ def test_security_variables_apply_to_data_that_was_stored_without_them():
     with container({"KAFKA_CFG_LISTENERS": "SASL_PLAINTEXT://:9092", "KAFKA_CLIENT_USERS": "bob",
                     "KAFKA_CFG_ADVERTISED_LISTENERS": "SASL_PLAINTEXT://localhost:9092",
                     "KAFKA_CLIENT_PASSWORDS": SECRET}):
-        assert moldau("topics", "list", "--timeout", "2").returncode != 0
+        assert moldau("topics", "list", "--bootstrap", "127.0.0.1:9092", "--timeout", "2").returncode != 0
         Producer({"bootstrap.servers": "localhost:9092", "security.protocol": "SASL_PLAINTEXT",
                   "sasl.mechanism": "PLAIN", "sasl.username": "bob", "sasl.password": SECRET}).list_topics(timeout=60)
 
@@ -166,14 +166,14 @@ def test_a_volume_that_cannot_keep_the_records_stops_the_start():
 
 
 @isolated
-def test_a_mounted_file_of_settings_stops_the_start_even_if_it_is_unreadable():
+def test_a_mounted_file_of_settings_that_is_unreadable_stops_the_start():
     sh("mount -t tmpfs mnt /mnt", "mkdir -p /mnt/shared/config", "touch /mnt/shared/config/server.properties")
     without_privileges = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"]
     for path in "/mnt/shared/config/server.properties", "/mnt/shared/config":
         os.chmod(path, 0)
         result = subprocess.run([*without_privileges, f"{BUILD}/moldau", "dev", "--kafka-variables"],
                                 capture_output=True, text=True, timeout=scaled(60), check=False)
-        assert result.returncode == 2 and "does not read that file" in result.stderr, result.stderr
+        assert result.returncode == 2 and "cannot read Kafka's properties file" in result.stderr, result.stderr
 
 
 @isolated

@@ -26,18 +26,9 @@ static char *read_file(void *ctx, const char *path)
 	return NULL;
 }
 
-static bool may_exist(void *ctx, const char *path)
-{
-	char *text = read_file(ctx, path);
-	bool exists = text != NULL;
-
-	mem_free(text);
-	return exists;
-}
-
 static bool translate(const char *const *environment)
 {
-	const struct kafka_variables_input input = { environment, own_listeners, read_file, may_exist, NULL };
+	const struct kafka_variables_input input = { environment, own_listeners, read_file, NULL };
 
 	kafka_variables_release(&result);
 	bool ok = kafka_variables_read(&input, &result);
@@ -158,8 +149,6 @@ Test(kafka_variables, security_that_cannot_be_honoured)
 		refuse_variables(LIST("KAFKA_LISTENERS=SASL_SSL://:1", entry), variables[i]);
 	}
 	accept_variables(LIST(SASL_LISTENER, "KAFKA_METRIC_REPORTERS=a.B", "KAFKA_SASL_MECHANISM=PLAIN"));
-	files = LIST("/mnt/shared/config/server.properties", "");
-	refuse_variables(LIST("PATH=/bin"), "does not read that file");
 }
 
 Test(kafka_variables, two_variables_for_client_certificates_must_agree)

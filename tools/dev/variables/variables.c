@@ -50,14 +50,6 @@ static const char *const unsupported_security[] = {
 static const char *const tls_settings[] = { "ssl.", "tls.", NULL };
 static const char *const sasl_settings[] = { "sasl.", NULL };
 
-/* The images of Apache Kafka and Bitnami read these files. */
-static const char *const mounted_files[] = {
-	"/mnt/shared/config/server.properties",
-	"/bitnami/kafka/config/server.properties",
-	"/opt/bitnami/kafka/config/server.properties",
-	NULL,
-};
-
 static bool is_listed(const char *const *list, struct str setting)
 {
 	for (; *list; list++) {
@@ -67,19 +59,6 @@ static bool is_listed(const char *const *list, struct str setting)
 			return true;
 	}
 	return false;
-}
-
-/* VARIABLES-1. Such a file may have security settings, especially if only its owner can read it. */
-static bool check_no_mounted_file(struct translation *t)
-{
-	for (const char *const *path = mounted_files; *path; path++) {
-		if (!t->input->may_exist(t->input->ctx, *path))
-			continue;
-		return translation_fail(t, "%s or its directory is mounted, but Moldau does not read that file. Give "
-					   "its settings as variables, and remove the mount.",
-					*path);
-	}
-	return true;
 }
 
 /* Containers that were meant as one cluster would each become a cluster, and clients would see different records. */
@@ -276,7 +255,7 @@ bool kafka_variables_read(const struct kafka_variables_input *input, struct kafk
 
 	*ret = (struct kafka_variables){ .node_id = -1 };
 	buf_init(&ret->skipped, SIZE_MAX / 2);
-	bool ok = translation_open(&t) && check_no_mounted_file(&t) && check_single_node(&t) &&
+	bool ok = translation_open(&t) && check_single_node(&t) &&
 		  translate_listeners(&t) && translate_node_id(&t) && translate_settings(&t) && translate_tls(&t) &&
 		  translate_sasl(&t) && translate_topics(&t);
 

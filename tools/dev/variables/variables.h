@@ -26,8 +26,6 @@ struct kafka_variables_input {
 	const struct properties *own_listeners;
 	/* Returns a file's text (mem_free), or NULL if it cannot be read. */
 	char *(*read_file)(void *ctx, const char *path);
-	/* False only if the file is known to be absent. */
-	bool (*may_exist)(void *ctx, const char *path);
 	void *ctx;
 };
 

@@ -1,0 +1,162 @@
+/* dev_properties.c - see dev_properties.h. */
+#include "dev_properties.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/buf.h"
+#include "base/conf.h"
+#include "base/properties.h"
+#include "base/strings.h"
+#include "os/disk/file_os.h"
+
+#define OPTION "kafka-properties"
+#define SETTING_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.-"
+#define SETTING_BYTES_MAX 150
+#define VARIABLE_BYTES (3 * SETTING_BYTES_MAX + sizeof "KAFKA_CFG_")
+
+/* The images of Apache Kafka and Bitnami read these files. */
+static const struct {
+	const char *path;
+	bool overrides;		/* the variables, as in that image */
+} mounted_files[] = {
+	{ "/mnt/shared/config/server.properties", false },
+	{ "/opt/bitnami/kafka/config/server.properties", false },
+	{ "/bitnami/kafka/config/server.properties", true },
+};
+
+static void spell_variable(const char *prefix, const char *setting, char ret[VARIABLE_BYTES])
+{
+	char *end = stpcpy(ret, prefix);
+
+	for (const char *p = setting; *p; p++) {
+		if (*p == '.')
+			end = stpcpy(end, "_");
+		else if (*p == '_')
+			end = stpcpy(end, "__");
+		else if (*p == '-')
+			end = stpcpy(end, "___");
+		else
+			*end++ = (char)toupper((unsigned char)*p);
+	}
+	*end = 0;
+}
+
+/* The variable that decides a setting: one that is set and would override the usual name, or else the usual name. */
+static void choose_variable(const char *setting, char ret[VARIABLE_BYTES])
+{
+	spell_variable("KAFKA_CFG_", setting, ret);
+	if (cli_variable(ret))
+		return;
+	spell_variable(strcmp(setting, "cluster.id") == 0 ? "" : "KAFKA_", setting, ret);
+}
+
+static bool is_given(const char *setting)
+{
+	char variable[VARIABLE_BYTES];
+
+	choose_variable(setting, variable);
+	return cli_variable(variable) != NULL;
+}
+
+/* A variable's value is read with the escapes of a properties file, which the file's parser has already removed. */
+static void export_setting(const char *setting, const char *value)
+{
+	char variable[VARIABLE_BYTES];
+	struct buf escaped;
+
+	buf_init(&escaped, SIZE_MAX / 2);
+	for (const char *p = value; *p; p++) {
+		if (*p == '\\')
+			buf_put_str(&escaped, STR("\\\\"));
+		else if (*p == '\n')
+			buf_put_str(&escaped, STR("\\n"));
+		else if (*p == '\r')
+			buf_put_str(&escaped, STR("\\r"));
+		else
+			buf_u8(&escaped, (uint8_t)*p);
+	}
+	buf_u8(&escaped, 0);
+	choose_variable(setting, variable);
+	must(setenv(variable, (const char *)escaped.p, 1) == 0);
+	buf_release(&escaped);
+}
+
+static bool is_setting_name(const char *name)
+{
+	size_t len = strlen(name);
+
+	return len > 0 && len <= SETTING_BYTES_MAX && strspn(name, SETTING_CHARACTERS) == len;
+}
+
+static bool read_settings(const char *path, struct properties *ret)
+{
+	char why[CONF_ERR_BYTES];
+
+	if (file_read_properties(ret, path, why, sizeof why) != OK) {
+		cli_error("cannot read Kafka's properties file", why,
+			  "Correct the file, and make it and its directory readable for the container's user.");
+		return false;
+	}
+	/* The name stays out of the message: it may be part of a password whose line lacks a backslash. */
+	for (uint32_t i = 0; i < ret->n; i++) {
+		if (is_setting_name(ret->v[i].name))
+			continue;
+		snprintf(why, sizeof why, "%.200s, line %u", path, (unsigned)ret->v[i].line);
+		cli_error("a line of Kafka's properties file is not a setting", why,
+			  "Write NAME=VALUE, and end a line with a backslash if its value continues.");
+		return false;
+	}
+	return true;
+}
+
+/* Kafka listens on port 9092 if a file names no listener. The images' variables would use the advertised ports. */
+static void default_listeners(const struct properties *settings)
+{
+	if (properties_find(settings, "advertised.listeners") && !is_given("listeners"))
+		export_setting("listeners", "PLAINTEXT://:9092");
+}
+
+static bool export_file(const char *path, bool overrides)
+{
+	struct properties settings = { 0 };
+	bool ok = read_settings(path, &settings);
+
+	for (uint32_t i = 0; ok && i < settings.n; i++)
+		if (overrides || !is_given(settings.v[i].name))
+			export_setting(settings.v[i].name, settings.v[i].value);
+	if (ok && settings.n > 0) {
+		default_listeners(&settings);
+		printable_line(stderr, "moldau: the settings of %s apply as KAFKA_ variables", path);
+	}
+	properties_release(&settings);
+	return ok;
+}
+
+/* Behind a directory that this user cannot search, a file may exist too, and it may have security settings. */
+static bool may_exist(const char *path)
+{
+	return access(path, F_OK) == 0 || errno == EACCES;
+}
+
+bool dev_properties_export(const struct cli *c)
+{
+	const char *path;
+
+	if (!cli_has(c, "kafka-variables")) {
+		if (cli_has(c, OPTION))
+			cli_error("--" OPTION " needs --kafka-variables", NULL,
+				  "Add that option. In a container, remove MOLDAU_KAFKA_VARIABLES=false.");
+		return !cli_has(c, OPTION);
+	}
+	for (size_t i = 0; i < sizeof mounted_files / sizeof *mounted_files; i++)
+		if (may_exist(mounted_files[i].path) && !export_file(mounted_files[i].path, mounted_files[i].overrides))
+			return false;
+	for (int i = 0; (path = cli_values(c, OPTION, i)) != NULL; i++)
+		if (!export_file(path, true))
+			return false;
+	return true;
+}

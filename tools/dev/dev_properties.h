@@ -1,0 +1,19 @@
+/*
+ * dev_properties.h - Kafka's server.properties for `moldau dev`.
+ *
+ * Kafka's images turn variables into such a file. This module goes the other way, so that listeners, ids, roles and
+ * security settings are translated in one place (variables/variables.h), however they were given.
+ */
+#ifndef TOOLS_DEV_DEV_PROPERTIES_H
+#define TOOLS_DEV_DEV_PROPERTIES_H
+
+#include "tools/cli.h"
+
+/*
+ * Adds the files' settings to this process's environment, as KAFKA_* variables. A file of --kafka-properties overrides
+ * the variables, the earlier files, and a file that is mounted where Kafka's images look for one.
+ * Returns false after printing an error.
+ */
+bool dev_properties_export(const struct cli *c);
+
+#endif
