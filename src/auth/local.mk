@@ -15,5 +15,6 @@ src_auth_libauth_a_SOURCES += %D%/audit_changes.c %D%/audit_changes.h %D%/audit_
 	%D%/date.c %D%/date.h %D%/iam/policy_condition.c %D%/iam/policy_condition.h %D%/iam/role_session.c %D%/iam/role_session.h
 src_auth_libauth_a_SOURCES += %D%/initial_users.c %D%/initial_users.h
 src_auth_libauth_a_SOURCES += %D%/quota_turn.c %D%/quota_turn.h
+src_auth_libauth_a_SOURCES += %D%/acl_preset.c %D%/acl_preset.h %D%/entry_check.c %D%/entry_check.h
 PURE_LIBS += src/auth/libauth.a
 AUTH_LIBS = src/auth/libsasl.a src/auth/libauth.a src/wire/libwire.a $(CONF_LIBS) $(JANSSON_LIBS) $(PCRE2_LIBS)

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "auth/audit_changes.h"
+#include "auth/entry_check.h"
 #include "base/strings.h"
 #include "control/security/audit.h"
 #include "console/access.h"
@@ -562,8 +563,7 @@ static bool send_call(struct gateway_call *call, const struct source *source)
 	const char *field;
 
 	set_fixed_members(type, request);
-	const void *message = wire_from_json(kafka_api(type->key)->request, type->version, request, &call->arena,
-					     &field);
+	void *message = wire_from_json(kafka_api(type->key)->request, type->version, request, &call->arena, &field);
 
 	if (!message) {
 		response_fail(call->exchange, 400, "The value of %.100s is not valid.", field);
@@ -571,6 +571,12 @@ static bool send_call(struct gateway_call *call, const struct source *source)
 	}
 	if (!is_allowed(call, request, why)) {
 		response_fail(call->exchange, 403, "%s", why);
+		return false;
+	}
+	const char *useless = entry_check_request(type->key, message);
+
+	if (useless) {
+		response_fail(call->exchange, 400, "This would never match, so nothing was changed: %s.", useless);
 		return false;
 	}
 	if (deletes_internal_topic(type->key, message)) {

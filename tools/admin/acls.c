@@ -4,12 +4,16 @@
 #include <string.h>
 
 #include "admin_command.h"
+#include "auth/acl_preset.h"
+#include "auth/admin/admin.h"
+#include "auth/entry_check.h"
 #include "base/strings.h"
+#include "base/text.h"
 #include "tools/users/propagation.h"
 
 /* options: moldau-acls.1 */
 static const struct cli_option options[] = {
-	{ "topic", true, "NAME", "a topic; * means all; may be given several times" },
+	{ "topic", true, "NAME", "a topic, a prefix with a final *, or * for all; may be given several times" },
 	{ "group", true, "NAME", "a consumer group; may be given several times" },
 	{ "transactional-id", true, "NAME", "a transactional id; may be given several times" },
 	{ "cluster-resource", false, NULL, "the cluster itself; --cluster without a name means this too" },
@@ -34,6 +38,7 @@ static const struct cli_option options[] = {
 struct bindings {
 	const struct cli *c;
 	bool filters;			/* what is not given matches everything */
+	bool is_literal;		/* the command line says so, and a final * then makes no prefix */
 	unsigned operations;
 	struct acl *v;
 	int32_t n;
@@ -42,6 +47,59 @@ struct bindings {
 static const char *const columns[] = {
 	"resource_type", "name", "pattern_type", "principal", "host", "operation", "permission", NULL,
 };
+
+int acls_check_new(const struct acl *acl)
+{
+	const char *reason = entry_check_acl(acl);
+	char what[600];
+
+	if (!reason)
+		return CLI_OK;
+	(void)snprintf(what, sizeof what, "%s on %s \"%.*s\" for \"%.*s\" from \"%.*s\" would never match",
+		       acl_operation_name(acl->operation), acl_resource_name(acl->resource), TEXT_STR(acl->name),
+		       TEXT_STR(acl->principal), TEXT_STR(acl->host));
+	cli_error(what, reason, "Nothing was changed.");
+	return CLI_USAGE;
+}
+
+struct create_acls_request_acl_creation acls_make_creation(const struct acl *acl)
+{
+	return (struct create_acls_request_acl_creation){
+		.resource_type = acl->resource,
+		.resource_name = acl->name,
+		.resource_pattern_type = acl->pattern,
+		.principal = acl->principal,
+		.host = acl->host,
+		.operation = acl->operation,
+		.permission_type = acl->permission,
+	};
+}
+
+struct delete_acls_request_delete_acls_filter acls_make_deletion(const struct acl *filter)
+{
+	return (struct delete_acls_request_delete_acls_filter){
+		.resource_type_filter = filter->resource,
+		.resource_name_filter = filter->name,
+		.pattern_type_filter = filter->pattern,
+		.principal_filter = filter->principal,
+		.host_filter = filter->host,
+		.operation = filter->operation,
+		.permission_type = filter->permission,
+	};
+}
+
+struct acl acls_get_described(const struct describe_acls_response_describe_acls_resource *resource, int32_t index)
+{
+	return (struct acl){
+		.resource = resource->resource_type,
+		.pattern = resource->pattern_type,
+		.name = resource->resource_name,
+		.operation = resource->acls[index].operation,
+		.permission = resource->acls[index].permission_type,
+		.principal = resource->acls[index].principal,
+		.host = resource->acls[index].host,
+	};
+}
 
 void acls_add_row(json_t *rows, const struct acl *acl)
 {
@@ -54,22 +112,9 @@ void acls_add_row(json_t *rows, const struct acl *acl)
 	admin_command_set(row, "host", acl->host);
 	admin_command_set(row, "operation", str_of(acl_operation_name(acl->operation)));
 	admin_command_set(row, "permission", acl->permission == ACL_ALLOW ? STR("Allow") : STR("Deny"));
+	if (entry_check_acl(acl))
+		json_object_set_new(row, "problem", json_string(entry_check_acl(acl)));
 	json_array_append_new(rows, row);
-}
-
-/* Case, dashes and underscores do not matter: DESCRIBE_CONFIGS is DescribeConfigs. 0: unknown. */
-static int parse_operation(const char *text)
-{
-	char plain[32];
-	int32_t n = 0;
-
-	for (; *text && n < (int32_t)sizeof plain; text++)
-		if (*text != '_' && *text != '-')
-			plain[n++] = *text;
-	for (int operation = ACL_ALL; operation <= ACL_TWO_PHASE_COMMIT; operation++)
-		if (str_is_nocase((struct str){ plain, n }, acl_operation_name(operation)))
-			return operation;
-	return 0;
 }
 
 static unsigned operations_for(const struct bindings *b, int resource)
@@ -84,11 +129,30 @@ static unsigned operations_for(const struct bindings *b, int resource)
 	return operations != 0 || producer || consumer ? operations : BIT(ACL_ANY);
 }
 
+static void add_binding(struct bindings *b, struct acl acl)
+{
+	if (b->n <= BINDINGS_MAX)
+		b->v[b->n++] = acl;
+}
+
+/* A filter also finds the name as it is written, which Kafka's tools store with its *. */
+static void add_names(struct bindings *b, struct acl acl)
+{
+	struct acl expanded = acl;
+
+	if (!b->is_literal && acl.pattern != ACL_MATCH)
+		entry_expand_star(&expanded);
+	if (b->filters)
+		add_binding(b, acl);
+	if (!b->filters || expanded.name.len != acl.name.len)
+		add_binding(b, expanded);
+}
+
 static void add_operations(struct bindings *b, struct acl acl)
 {
 	for (acl.operation = ACL_ANY; acl.operation <= ACL_TWO_PHASE_COMMIT; acl.operation++)
-		if ((operations_for(b, acl.resource) & BIT(acl.operation)) && b->n <= BINDINGS_MAX)
-			b->v[b->n++] = acl;
+		if (operations_for(b, acl.resource) & BIT(acl.operation))
+			add_names(b, acl);
 }
 
 static void add_hosts(struct bindings *b, struct acl acl)
@@ -148,8 +212,9 @@ static int read_bindings(struct kc *k, struct bindings *b)
 		acl.pattern++;
 	if (acl.pattern > ACL_PREFIXED)
 		return admin_command_usage("this is no --resource-pattern-type for this command", pattern);
+	b->is_literal = pattern && acl.pattern == ACL_LITERAL;
 	for (int i = 0; cli_values(b->c, "operation", i); i++) {
-		int operation = parse_operation(cli_values(b->c, "operation", i));
+		int operation = acl_parse_operation(str_of(cli_values(b->c, "operation", i)));
 
 		if (operation == 0)
 			return admin_command_usage("unknown operation", cli_values(b->c, "operation", i));
@@ -172,15 +237,12 @@ static int read_bindings(struct kc *k, struct bindings *b)
 
 void acls_add_described(json_t *rows, const struct describe_acls_response *r)
 {
-	for (int32_t i = 0; i < r->resources_n; i++) {
-		const struct describe_acls_response_describe_acls_resource *resource = &r->resources[i];
+	for (int32_t i = 0; i < r->resources_n; i++)
+		for (int32_t j = 0; j < r->resources[i].acls_n; j++) {
+			const struct acl acl = acls_get_described(&r->resources[i], j);
 
-		for (int32_t j = 0; j < resource->acls_n; j++)
-			acls_add_row(rows, &(struct acl){
-				resource->resource_type, resource->pattern_type, resource->acls[j].operation,
-				resource->acls[j].permission_type, .name = resource->resource_name,
-				.principal = resource->acls[j].principal, .host = resource->acls[j].host });
-	}
+			acls_add_row(rows, &acl);
+		}
 }
 
 static struct describe_acls_request make_filter(const struct acl *filter)
@@ -196,18 +258,39 @@ static struct describe_acls_request make_filter(const struct acl *filter)
 	};
 }
 
-static int describe_matches(struct kc *k, const struct acl *filter, json_t *rows)
+static int describe_matches(struct kc *k, const struct acl *filter, struct describe_acls_response *ret)
 {
 	struct describe_acls_request q = make_filter(filter);
-	struct describe_acls_response r;
-	int status = admin_command_call(k, KC_ANY, KAFKA_DESCRIBE_ACLS, &q, &r, "cannot list ACLs");
+	int status = admin_command_call(k, KC_ANY, KAFKA_DESCRIBE_ACLS, &q, ret, "cannot list ACLs");
 
-	if (status != CLI_OK)
-		return status;
-	if (r.error_code != 0)
-		return kc_refused("cannot list ACLs", r.error_code, r.error_message);
-	acls_add_described(rows, &r);
-	return CLI_OK;
+	if (status == CLI_OK && ret->error_code != 0)
+		return kc_refused("cannot list ACLs", ret->error_code, ret->error_message);
+	return status;
+}
+
+/* The last column appears only if it has something to say. */
+static void print_list(const struct cli *c, json_t *rows)
+{
+	static const char *const with_problem[] = {
+		"resource_type",
+		"name",
+		"pattern_type",
+		"principal",
+		"host",
+		"operation",
+		"permission",
+		"problem",
+		NULL,
+	};
+	size_t problems = 0;
+
+	for (size_t i = 0; i < json_array_size(rows); i++)
+		problems += json_object_get(json_array_get(rows, i), "problem") != NULL;
+	admin_command_print(c, rows, problems > 0 ? with_problem : columns);
+	(void)fflush(stdout);
+	if (problems > 0)
+		cli_error("the ACLs with a problem never match, so they allow and deny nothing", NULL,
+			  "Add what was meant. Then remove them, with --resource-pattern-type literal for a name with *.");
 }
 
 static int list_acls(struct kc *k, const struct cli *c)
@@ -216,10 +299,15 @@ static int list_acls(struct kc *k, const struct cli *c)
 	int status = read_bindings(k, &b);
 	json_t *rows = json_array();
 
-	for (int32_t i = 0; status == CLI_OK && i < b.n; i++)
-		status = describe_matches(k, &b.v[i], rows);
+	for (int32_t i = 0; status == CLI_OK && i < b.n; i++) {
+		struct describe_acls_response r;
+
+		status = describe_matches(k, &b.v[i], &r);
+		if (status == CLI_OK)
+			acls_add_described(rows, &r);
+	}
 	if (status == CLI_OK)
-		admin_command_print(c, rows, columns);
+		print_list(c, rows);
 	else
 		json_decref(rows);
 	return status;
@@ -264,12 +352,11 @@ static int add_acls(struct kc *k, const struct cli *c)
 					   "--producer or --consumer", NULL);
 	struct create_acls_request q = { admin_command_alloc(k, (size_t)b.n, sizeof *q.creations), b.n };
 
-	for (int32_t i = 0; i < b.n; i++)
-		q.creations[i] = (struct create_acls_request_acl_creation){
-			.resource_type = b.v[i].resource, .resource_name = b.v[i].name,
-			.resource_pattern_type = b.v[i].pattern, .principal = b.v[i].principal, .host = b.v[i].host,
-			.operation = b.v[i].operation, .permission_type = b.v[i].permission,
-		};
+	for (int32_t i = 0; i < b.n; i++) {
+		if (acls_check_new(&b.v[i]) != CLI_OK)
+			return CLI_USAGE;
+		q.creations[i] = acls_make_creation(&b.v[i]);
+	}
 	struct propagation propagation = begin_change(k, &b);
 
 	status = admin_command_call(k, KC_ANY, KAFKA_CREATE_ACLS, &q, &r, "cannot add ACLs");
@@ -291,9 +378,13 @@ static int add_acls(struct kc *k, const struct cli *c)
 
 static bool have_same_subject(const struct acl *a, const struct acl *b)
 {
+	struct acl x = *a, y = *b;
+
 	if (a->resource != b->resource || a->permission != b->permission)
 		return false;
-	return str_eq(a->name, b->name) && str_eq(a->principal, b->principal) && str_eq(a->host, b->host);
+	entry_expand_star(&x);
+	entry_expand_star(&y);
+	return str_eq(x.name, y.name) && str_eq(a->principal, b->principal) && str_eq(a->host, b->host);
 }
 
 static void report_unmatched(const struct acl *filter)
@@ -325,6 +416,72 @@ static void report_unmatched_subjects(const struct bindings *b, const struct del
 	}
 }
 
+static bool is_removed(const struct bindings *b, const struct acl *acl)
+{
+	for (int32_t i = 0; i < b->n; i++)
+		if (admin_acl_matches(&b->v[i], acl))
+			return true;
+	return false;
+}
+
+/* Says so if the principal of this filter keeps the filter's side, reading or writing, of some topic. */
+static int find_remaining_topic(struct kc *k, const struct bindings *b, const struct acl *filter, bool *ret_found)
+{
+	const struct acl topics = { ACL_TOPIC, ACL_ANY, ACL_ANY, ACL_ALLOW, STR_NULL, filter->principal, .host = STR_NULL };
+	int needed = filter->resource == ACL_GROUP ? ACL_READ : ACL_WRITE;
+	struct describe_acls_response r;
+	int status = describe_matches(k, &topics, &r);
+
+	*ret_found = false;
+	for (int32_t i = 0; status == CLI_OK && i < r.resources_n; i++)
+		for (int32_t j = 0; j < r.resources[i].acls_n; j++) {
+			const struct acl acl = acls_get_described(&r.resources[i], j);
+
+			if (acl.operation != needed && acl.operation != ACL_ALL)
+				continue;
+			if (is_removed(b, &acl) || entry_check_acl(&acl))
+				continue;
+			printable_line(stderr, "moldau: kept the ACLs of %s %.*s, because %.*s may still %s the topic %.*s%s",
+				       acl_resource_name(filter->resource), TEXT_STR(filter->name), TEXT_STR(acl.principal),
+				       needed == ACL_READ ? "read" : "write to", TEXT_STR(acl.name),
+				       acl.pattern == ACL_PREFIXED ? "*" : "");
+			printable_line(stderr, "  To remove them too, repeat the command without --topic.");
+			*ret_found = true;
+			return CLI_OK;
+		}
+	return status;
+}
+
+/*
+ * An application uses one group, and one transactional id, for all of its topics. Revoking one topic with --consumer or
+ * --producer must not lock it out of the others.
+ */
+static int keep_shared_resources(struct kc *k, struct bindings *b)
+{
+	struct bindings rest = *b;
+	bool is_kept = false;
+	int status = CLI_OK;
+
+	if (b->operations != 0 || !cli_has(b->c, "topic"))
+		return CLI_OK;
+	if (!cli_has(b->c, "consumer") && !cli_has(b->c, "producer"))
+		return CLI_OK;
+	rest.v = admin_command_alloc(k, (size_t)b->n, sizeof *rest.v);
+	rest.n = 0;
+	for (int32_t i = 0; status == CLI_OK && i < b->n; i++) {
+		const struct acl *filter = &b->v[i];
+
+		if (filter->resource == ACL_TOPIC || filter->permission == ACL_DENY)
+			is_kept = false;
+		else if (i == 0 || !have_same_subject(filter - 1, filter))
+			status = find_remaining_topic(k, b, filter, &is_kept);
+		if (!is_kept)
+			rest.v[rest.n++] = *filter;
+	}
+	*b = rest;
+	return status;
+}
+
 static int remove_acls(struct kc *k, const struct cli *c)
 {
 	struct bindings b = { .c = c, .filters = true };
@@ -335,14 +492,13 @@ static int remove_acls(struct kc *k, const struct cli *c)
 		return status;
 	if (b.v[0].resource == ACL_ANY && b.v[0].permission == ACL_ANY)
 		return admin_command_usage("remove needs a resource or a principal", NULL);
+	status = keep_shared_resources(k, &b);
+	if (status != CLI_OK)
+		return status;
 	struct delete_acls_request q = { admin_command_alloc(k, (size_t)b.n, sizeof *q.filters), b.n };
 
 	for (int32_t i = 0; i < b.n; i++)
-		q.filters[i] = (struct delete_acls_request_delete_acls_filter){
-			.resource_type_filter = b.v[i].resource, .resource_name_filter = b.v[i].name,
-			.pattern_type_filter = b.v[i].pattern, .principal_filter = b.v[i].principal,
-			.host_filter = b.v[i].host, .operation = b.v[i].operation, .permission_type = b.v[i].permission,
-		};
+		q.filters[i] = acls_make_deletion(&b.v[i]);
 	struct propagation propagation = begin_change(k, &b);
 
 	status = admin_command_call(k, KC_ANY, KAFKA_DELETE_ACLS, &q, &r, "cannot remove ACLs");
@@ -370,7 +526,7 @@ static int remove_acls(struct kc *k, const struct cli *c)
 	}
 	if (status == CLI_OK && json_array_size(rows) == 0)
 		cli_error("no ACL matches, so none was removed", NULL,
-			  "One for a prefix needs --resource-pattern-type prefixed.");
+			  "Write a prefix with a final *, as 'orders-*'.");
 	else if (status == CLI_OK)
 		report_unmatched_subjects(&b, &r);
 	if (status == CLI_OK || json_array_size(rows) > 0)

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "admin_command.h"
-#include "auth/records.h"
+#include "auth/entry_check.h"
 #include "base/conf.h"
 #include "base/strings.h"
 
@@ -106,6 +106,10 @@ static int alter_quotas(struct kc *k, const struct cli *c, struct alter_client_q
 
 	if (entry.entity_n == 0)
 		return admin_command_usage("name whose quota it is: --user, --client-id, --ip or their defaults", NULL);
+	const char *reason = entry_check_request(KAFKA_ALTER_CLIENT_QUOTAS, &q);
+
+	if (reason)
+		return admin_command_usage("this quota would never apply, so it was not set", reason);
 	int status = admin_command_call(k, KC_ANY, KAFKA_ALTER_CLIENT_QUOTAS, &q, &r, "cannot change the quota");
 
 	if (status == CLI_OK && r.entries_n > 0 && r.entries[0].error_code != 0)

@@ -79,8 +79,8 @@ static int read_options(struct creation *n)
 		return admin_command_usage("--client is java, librdkafka or kcat", client);
 	if (cli_has(n->c, "ca-file") && n->config.client != APP_KCAT)
 		return admin_command_usage("--ca-file is for --client kcat", "The other configurations hold the CA.");
-	if (strcmp(n->user, "*") == 0)
-		return admin_command_usage("a user cannot be named *", "Its ACLs would apply to everyone.");
+	if (users_check_name(n->user) != CLI_OK)
+		return CLI_USAGE;
 	(void)users_iterations_option(n->c);
 	n->mechanism = users_mechanism_option(n->c);
 	n->config.ca_file = cli_value(n->c, "ca-file", "kcat-ca.pem");

@@ -3,34 +3,11 @@
 
 #include <string.h>
 
-#include "auth/records.h"
+#include "auth/acl_preset.h"
 #include "base/array.h"
 #include "tools/admin/acls.h"
 
-#define OPERATIONS_MAX 5
-#define GRANT_OPTIONS_N (sizeof grant_options / sizeof *grant_options)
-
 typedef struct create_acls_request_acl_creation acl_creation;
-
-/* The first four have the operations of Kafka's --producer and --consumer. A preset has several rows. */
-static const struct grant_option {
-	const char *name;
-	int8_t resource;
-	int8_t operations[OPERATIONS_MAX];
-	const char *pattern;		/* of a preset: the resource's name, in which % stands for the option's value */
-} grant_options[] = {
-	{ "produce", ACL_TOPIC, { ACL_WRITE, ACL_DESCRIBE, ACL_CREATE }, NULL },
-	{ "consume", ACL_TOPIC, { ACL_READ, ACL_DESCRIBE }, NULL },
-	{ "group", ACL_GROUP, { ACL_READ }, NULL },
-	{ "transactional-id", ACL_TRANSACTIONAL_ID, { ACL_WRITE, ACL_DESCRIBE }, NULL },
-	{ "streams", ACL_GROUP, { ACL_READ, ACL_DESCRIBE }, "%" },
-	{ "streams", ACL_TOPIC, { ACL_CREATE, ACL_READ, ACL_WRITE, ACL_DELETE, ACL_DESCRIBE_CONFIGS }, "%-*" },
-	{ "streams", ACL_TRANSACTIONAL_ID, { ACL_WRITE, ACL_DESCRIBE }, "%-*" },
-	{ "connect", ACL_GROUP, { ACL_READ, ACL_DESCRIBE }, "%" },
-	{ "connect", ACL_TOPIC, { ACL_CREATE, ACL_READ, ACL_WRITE, ACL_DESCRIBE_CONFIGS }, "%-*" },
-	{ "connect", ACL_TRANSACTIONAL_ID, { ACL_WRITE, ACL_DESCRIBE }, "%-*" },
-	{ "connect", ACL_TRANSACTIONAL_ID, { ACL_WRITE, ACL_DESCRIBE }, "connect-cluster-%" },
-};
 
 static bool is_same_permission(const acl_creation *a, const acl_creation *b)
 {
@@ -52,45 +29,22 @@ static void add_grant(struct create_acls_request *grants, const acl_creation *ac
 		grants->creations[grants->creations_n++] = *acl;
 }
 
-static int add_resource(struct create_acls_request *grants, const struct grant_option *option, const char *name,
-			struct str principal)
-{
-	acl_creation acl = {
-		.resource_type = option->resource,
-		.resource_name = str_of(name),
-		.resource_pattern_type = ACL_LITERAL,
-		.principal = principal,
-		.host = STR("*"),
-		.permission_type = ACL_ALLOW,
-	};
-	const char *star = strchr(name, '*');
-
-	if (!name[0] || (star && star[1]))
-		return admin_command_usage("give a name, a prefix with a final *, or * for all", name);
-	if (star && star != name) {
-		acl.resource_pattern_type = ACL_PREFIXED;
-		acl.resource_name.len--;
-	}
-	for (int i = 0; i < OPERATIONS_MAX && option->operations[i]; i++) {
-		acl.operation = option->operations[i];
-		add_grant(grants, &acl);
-	}
-	return CLI_OK;
-}
-
-static int add_option(struct kc *k, struct create_acls_request *grants, const struct grant_option *option,
+static int add_option(struct kc *k, struct create_acls_request *grants, const struct acl_preset *preset,
 		      const char *value, struct str principal)
 {
-	if (!option->pattern)
-		return add_resource(grants, option, value, principal);
-	if (!value[0] || strchr(value, '*'))
-		return admin_command_usage("--streams and --connect take the id of one application", value);
-	size_t cap = strlen(option->pattern) + strlen(value);
-	char *name = admin_command_alloc(k, cap, 1);
-	int before = (int)strcspn(option->pattern, "%");
+	struct acl acls[ACL_PRESET_OPERATIONS_MAX];
+	int n = acl_preset_expand(preset, principal, str_of(value), kc_arena(k), acls);
 
-	(void)snprintf(name, cap, "%.*s%s%s", before, option->pattern, value, option->pattern + before + 1);
-	return add_resource(grants, option, name, principal);
+	if (n == 0)
+		return admin_command_usage("--streams and --connect take the id of one application", value);
+	for (int i = 0; i < n; i++) {
+		const acl_creation creation = acls_make_creation(&acls[i]);
+
+		if (acls_check_new(&acls[i]) != CLI_OK)
+			return CLI_USAGE;
+		add_grant(grants, &creation);
+	}
+	return CLI_OK;
 }
 
 static struct str format_principal(struct kc *k, const char *user)
@@ -108,13 +62,13 @@ int grants_read(struct kc *k, const struct cli *c, struct create_acls_request *r
 	int status = CLI_OK;
 
 	*ret = (struct create_acls_request){
-		admin_command_alloc(k, (size_t)c->n_set * GRANT_OPTIONS_N * OPERATIONS_MAX, sizeof *ret->creations),
+		admin_command_alloc(k, (size_t)c->n_set * acl_presets_n * ACL_PRESET_OPERATIONS_MAX,
+				    sizeof *ret->creations),
 		0,
 	};
-	for (size_t o = 0; o < GRANT_OPTIONS_N; o++)
-		for (int i = 0; status == CLI_OK && cli_values(c, grant_options[o].name, i); i++)
-			status = add_option(k, ret, &grant_options[o], cli_values(c, grant_options[o].name, i),
-					    principal);
+	for (const struct acl_preset *preset = acl_presets; preset < acl_presets + acl_presets_n; preset++)
+		for (int i = 0; status == CLI_OK && cli_values(c, preset->name, i); i++)
+			status = add_option(k, ret, preset, cli_values(c, preset->name, i), principal);
 	return status;
 }
 

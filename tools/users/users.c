@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "auth/entry_check.h"
 #include "base/strings.h"
 #include "grants.h"
 #include "base/text_file.h"
@@ -75,6 +76,13 @@ static bool is_selected(enum scram_mechanism only, int mechanism)
 int32_t users_iterations_option(const struct cli *c)
 {
 	return (int32_t)cli_number(c, "iterations", SCRAM_ITERATIONS_MIN, SCRAM_ITERATIONS_MIN, SCRAM_ITERATIONS_MAX);
+}
+
+int users_check_name(const char *name)
+{
+	const char *reason = entry_check_user(str_of(name));
+
+	return reason ? admin_command_usage("a user cannot be named so", reason) : CLI_OK;
 }
 
 /* The users that the arguments name; all if there are none. */
@@ -212,8 +220,10 @@ static int set_user(struct kc *k, const struct cli *c)
 	int32_t iterations = users_iterations_option(c);
 	enum scram_mechanism only = users_mechanism_option(c);
 	char password[PASSWORD_BYTES];
-	int status = users_read_password(c, password);
+	int status = users_check_name(c->args[1]);
 
+	if (status == CLI_OK)
+		status = users_read_password(c, password);
 	if (status != CLI_OK)
 		return status;
 	json_t *rows = json_array();

@@ -10,6 +10,8 @@
 
 /* All return an exit status, and print the reason for any but CLI_OK. */
 int users_create(struct kc *k, const struct cli *c);
+/* For a user that is to get a password. */
+int users_check_name(const char *name);
 /* From --password-file, the terminal or the standard input. */
 int users_read_password(const struct cli *c, char ret[PASSWORD_BYTES]);
 /* Stores it for the user that the command line names, with one mechanism or, for 0, with both. */

@@ -44,6 +44,8 @@ void admin_fail(int16_t key, void *response, int16_t code, struct str message);
 void admin_restore_records(struct admin *x, enum auth_directory directory, const struct bytes *values, uint32_t n);
 /* Creates the users of initial.scram.users (initial_users.h). It writes nothing if the cluster has ever had a user. */
 void admin_create_initial_users(struct admin *x, struct str setting);
+/* In a filter, ACL_ANY and null strings match everything. */
+bool admin_acl_matches(const struct acl *filter, const struct acl *acl);
 
 /* ---- for the files of this module ---- */
 

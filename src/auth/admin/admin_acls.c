@@ -36,7 +36,7 @@ static bool matches_pattern(const struct acl *f, const struct acl *acl)
 	return f->name.len >= acl->name.len && str_eq((struct str){ f->name.p, acl->name.len }, acl->name);
 }
 
-static bool matches(const struct acl *f, const struct acl *acl)
+bool admin_acl_matches(const struct acl *f, const struct acl *acl)
 {
 	return (f->resource == ACL_ANY || f->resource == acl->resource) &&
 	       (f->operation == ACL_ANY || f->operation == acl->operation) &&
@@ -66,7 +66,7 @@ void admin_describe_acls(struct admin *x, const struct describe_acls_request *q,
 	for (uint32_t i = 0; i < x->state->acls_n; i++) {
 		const struct acl *acl = &x->state->acls[i];
 
-		if (!matches(&filter, acl))
+		if (!admin_acl_matches(&filter, acl))
 			continue;
 		if (!resource || resource->resource_type != acl->resource || resource->pattern_type != acl->pattern ||
 		    !str_eq(resource->resource_name, acl->name)) {
@@ -166,7 +166,7 @@ static void apply_filter(struct admin *x, const struct acl *filter, bool *is_del
 	uint32_t n = 0;
 
 	for (uint32_t i = 0; i < s->acls_n; i++)
-		n += matches(filter, &s->acls[i]);
+		n += admin_acl_matches(filter, &s->acls[i]);
 	if (n > *budget) {
 		r->error_code = KAFKA_POLICY_VIOLATION;
 		r->error_message = TOO_MANY;
@@ -177,7 +177,7 @@ static void apply_filter(struct admin *x, const struct acl *filter, bool *is_del
 	for (uint32_t i = 0; (uint32_t)r->matching_acls_n < n; i++) {
 		const struct acl *acl = &s->acls[i];
 
-		if (!matches(filter, acl))
+		if (!admin_acl_matches(filter, acl))
 			continue;
 		is_deleted[i] = true;
 		r->matching_acls[r->matching_acls_n++] = (struct delete_acls_response_delete_acls_matching_acl){

@@ -90,7 +90,7 @@ function openCreateDialog(cluster) {
               ['4', 'Names with this prefix'],
             ]),
           ),
-        !ofCluster() && field('Name', input(values, 'resource', { required: true }), '* is every name.'),
+        !ofCluster() && field('Name', input(values, 'resource', { required: true }), 'A final * makes a prefix.'),
         field(
           'Permission',
           select(values, 'permission', [
