@@ -11,13 +11,16 @@ from harness.replicated import ReplicatedCluster
 from harness.timing import scaled
 
 SMALL = batch(b"x")
+REQUEST_TIMED_OUT = 7
 
 
-def produce(cluster, topic, partition=0, records=SMALL, acks=-1):
-    request = {"transactional_id": None, "acks": acks, "timeout_ms": 100_000,
+def produce(cluster, topic, partition=0, records=SMALL, awaits_sync=True):
+    request = {"transactional_id": None, "acks": -1, "timeout_ms": 100_000 if awaits_sync else 1,
                "topic_data": [{"name": topic, "partition_data": [{"index": partition, "records": records}]}]}
+    allowed = set() if awaits_sync else {REQUEST_TIMED_OUT}
     with Connection(cluster.bootstrap, timeout=scaled(120)) as connection:
-        wait_for(f"{topic} takes a record", lambda: not error_codes(connection.call("Produce", 9, **request)))
+        wait_for(f"{topic} takes a record",
+                 lambda: set(error_codes(connection.call("Produce", 9, **request))) <= allowed)
 
 
 def start_with_library(cluster, monkeypatch, library_source, variable, directory):

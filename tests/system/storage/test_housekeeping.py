@@ -103,7 +103,7 @@ def test_records_pass_reserves_and_the_removal_of_a_topic(holding):
     cluster, held = holding
     cluster.create_topic("bulk")
     held.mkdir()
-    produce(cluster, "bulk", records=keyed_batch(), acks=1)
+    produce(cluster, "bulk", records=keyed_batch(), awaits_sync=False)
     pass_held_calls(cluster, held, "fallocate:bulk", "ftruncate:bulk")
     cluster.moldau("topics", "delete", "bulk")
     pass_held_calls(cluster, held, "rename:bulk", "unlink:bulk", "rmdir:bulk")
@@ -114,7 +114,7 @@ def test_records_pass_retention_and_compaction(holding):
     cluster.create_topic("bulk", configs={"segment.bytes": 1 << 20})
     cluster.create_topic("table", configs={"segment.bytes": 1 << 20})
     for topic in 4 * ["bulk", "table"]:
-        produce(cluster, topic, records=keyed_batch(), acks=-1)
+        produce(cluster, topic, records=keyed_batch())
     held.mkdir()
     cluster.moldau("configs", "set", "--topic", "bulk", "retention.bytes=1")
     cluster.moldau("configs", "set", "--topic", "table", "cleanup.policy=compact")

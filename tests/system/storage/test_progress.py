@@ -61,7 +61,7 @@ def test_small_records_pass_bulk_syncs_and_checkpoints(holding):
     waits_of_creation = count_waits()
     held.mkdir()
     for partition in range(BULK_PARTITIONS):
-        produce(cluster, "bulk", partition, LARGE, acks=1)
+        produce(cluster, "bulk", partition, LARGE, awaits_sync=False)
     for mark in "sync-bulk", "sync-checkpoint", "sync-directory":
         wait_for(mark, (held / mark).exists, 60)
         produce(cluster, "orders")

@@ -51,7 +51,7 @@ struct part_op {			/* one partition of one request */
 	int64_t base_offset, append_time_ms, log_start;
 	int32_t leader, leader_epoch;	/* answered with error 6 */
 	bool log_append_time;
-	bool sync_each_append;
+	bool commits_acks_1;		/* acks=1 waits as acks=all does */
 	bool waiting;			/* for the high watermark */
 };
 
@@ -305,7 +305,7 @@ static void note_result(struct part_op *p)
 
 static bool waits_for_commit(const struct part_op *p)
 {
-	return p->op->m->acks == -1 || (p->op->m->acks == 1 && p->sync_each_append);
+	return p->op->m->acks == -1 || (p->op->m->acks == 1 && p->commits_acks_1);
 }
 
 static void set_not_leader(struct part_op *p)
@@ -574,7 +574,8 @@ static bool find_place(struct part_op *p, struct str name, const struct uuid *id
 	p->error = place->error;
 	if (p->error == KAFKA_NONE && place->part.replicas_n > 1 && replication_is_isolated(q->w, place->part.slot))
 		p->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
-	p->sync_each_append = p->error == KAFKA_NONE && place->topic.conf.sync_each_append;
+	/* In Kafka, a single replica's record is readable once it is acknowledged, and clients' tests rely on that. */
+	p->commits_acks_1 = p->error == KAFKA_NONE && (place->topic.conf.sync_each_append || place->part.replicas_n == 1);
 	if (p->error == KAFKA_NONE && waits_for_commit(p) && too_few_replicas(place))
 		p->error = KAFKA_NOT_ENOUGH_REPLICAS;	/* trap 41 */
 	if (p->error == KAFKA_NONE && !place->topic.internal && is_volume_full(q->w)) {
