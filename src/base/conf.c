@@ -16,6 +16,7 @@ struct conf {
 	struct old_value *old;		/* replaced by a reload; somebody may still look at them */
 	char skipped[CONF_ERR_BYTES];	/* the message about the last Java class that was skipped */
 	struct properties of_listeners;	/* listener.name.*, with names in lower case */
+	struct properties ignored;	/* see conf_keeps_ignored() */
 	char *value[];			/* one for each of conf_defs; NULL: the default */
 };
 
@@ -277,6 +278,7 @@ void conf_free(struct conf *c)
 	for (uint32_t i = 0; i < conf_defs_n; i++)
 		mem_free(c->value[i]);
 	properties_release(&c->of_listeners);
+	properties_release(&c->ignored);
 	for (struct old_value *o = c->old, *next; o; o = next) {
 		next = o->next;
 		mem_free(o->text);
@@ -390,6 +392,11 @@ int conf_set(struct conf *c, struct str name, struct str value, char *err)
 		normalize_listener_names(d, *slot);
 	} else if (class == CONF_CLASS_WORKS && conf_listener_setting(name).len > 0) {
 		set_for_listener(c, name, value);
+	} else if (conf_keeps_ignored(name)) {
+		char *text = mem_strdup(value.p, (size_t)value.len);
+
+		properties_set(&c->ignored, name.p, (size_t)name.len, text);
+		mem_free(text);
 	}
 	return class == CONF_CLASS_WORKS ? OK : CONF_IGNORED;
 }
@@ -486,6 +493,15 @@ void conf_dump(const struct conf *c, struct buf *b)
 			property_write(b, conf_defs[i].name, c->value[i]);
 	for (uint32_t i = 0; i < c->of_listeners.n; i++)
 		property_write(b, c->of_listeners.v[i].name, c->of_listeners.v[i].value);
+	for (uint32_t i = 0; i < c->ignored.n; i++)
+		property_write(b, c->ignored.v[i].name, c->ignored.v[i].value);
+}
+
+const char *conf_ignored_str(const struct conf *c, const char *name)
+{
+	const struct property *p = properties_find(&c->ignored, name);
+
+	return p ? p->value : NULL;
 }
 
 static uint32_t idx_of(const char *name)

@@ -51,6 +51,15 @@ const struct conf_def *conf_topic_def(struct str name);
 /* An old topic setting that is accepted and dropped (message.format.version ...). */
 bool conf_topic_is_foreign(struct str name);
 
+/*
+ * Kafka's broker settings that have no row in conf_defs. Tools ask for them by name, and expect an entry. *at: start
+ * with 0. There are at most conf_described_max.
+ */
+bool conf_next_described(uint32_t *at, struct conf_def *ret);
+extern const uint32_t conf_described_max;
+/* Whether the value of such a setting is kept, for conf_ignored_str(). */
+bool conf_keeps_ignored(struct str name);
+
 #define CONF_ERR_BYTES 512
 
 enum conf_class {
@@ -114,6 +123,7 @@ int64_t conf_int(const struct conf *c, const char *name);
 bool conf_bool(const struct conf *c, const char *name);
 const char *conf_str(const struct conf *c, const char *name);	/* NULL: not set */
 bool conf_is_set(const struct conf *c, const char *name);	/* by file or command line */
+const char *conf_ignored_str(const struct conf *c, const char *name);	/* NULL: not set */
 int32_t conf_node_id(const struct conf *c);	/* node.id, else broker.id */
 const char *conf_log_dir(const struct conf *c);	/* log.dirs, else log.dir; one folder after conf_check() */
 /* Tiered storage is switched on, and the settings name a directory, or a bucket and its endpoint. */

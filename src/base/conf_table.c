@@ -22,11 +22,12 @@
 #define TOPIC_NO_EFFECT(name, type, def, valid, synonyms, doc) \
 	TOPIC_ROW({ name, def, valid, synonyms, doc, CONF_##type, CONF_CLUSTER_WIDE, true })
 #define REASON(id, text) REASON_ROW({ #id, text })
-#define PROVIDER(name, doc) NAME_ROW({ name, "", "", CONF_CLASS_WORKS, false })
-#define IGNORED(name, reason) NAME_ROW({ name, #reason, "", CONF_CLASS_NO_EFFECT, false })
-#define IGNORED_TOPIC(name, reason) NAME_ROW({ name, #reason, "", CONF_CLASS_NO_EFFECT, true })
-#define PLUGIN(name, builtin) NAME_ROW({ name, "", builtin, CONF_CLASS_PLUGIN, false })
-#define REFUSED(name, resource, reason) NAME_ROW({ name, #reason, resource, CONF_CLASS_REFUSED, false })
+#define PROVIDER(name, doc) NAME_ROW({ name, "", "", CONF_CLASS_WORKS, false, 0 })
+#define DESCRIBED(name, type, def, reason) NAME_ROW({ name, #reason, def, CONF_CLASS_NO_EFFECT, false, CONF_##type })
+#define IGNORED(name, reason) NAME_ROW({ name, #reason, "", CONF_CLASS_NO_EFFECT, false, 0 })
+#define IGNORED_TOPIC(name, reason) NAME_ROW({ name, #reason, "", CONF_CLASS_NO_EFFECT, true, 0 })
+#define PLUGIN(name, builtin) NAME_ROW({ name, "", builtin, CONF_CLASS_PLUGIN, false, CONF_CLASS })
+#define REFUSED(name, resource, reason) NAME_ROW({ name, #reason, resource, CONF_CLASS_REFUSED, false, 0 })
 
 #define BROKER_ROW TAKE
 #define TOPIC_ROW SKIP
@@ -60,15 +61,18 @@ static const struct reason {
 #undef NAME_ROW
 #define REASON_ROW SKIP
 #define NAME_ROW TAKE
-/* Settings whose values are not stored. */
+/* Settings whose values nothing reads. */
 static const struct name_row {
 	const char *name, *reason;
-	const char *detail;		/* of a plugin: Kafka's own class; of a refused setting: its resource */
+	const char *detail;		/* Kafka's default, which for a plugin is its own class; or a refused resource */
 	enum conf_class class;
 	bool topic;
+	enum conf_type type;		/* 0: it is not described */
 } names[] = {
 #include "proto/settings.def"
 };
+
+const uint32_t conf_described_max = sizeof names / sizeof *names;
 
 static const struct conf_def *find_def(const struct conf_def *v, uint32_t n, struct str name)
 {
@@ -121,6 +125,28 @@ static const char *reason_text(const char *id)
 		if (strcmp(reasons[i].id, id) == 0)
 			return reasons[i].text;
 	return "";
+}
+
+bool conf_next_described(uint32_t *at, struct conf_def *ret)
+{
+	while (*at < conf_described_max && !names[*at].type)
+		(*at)++;
+	if (*at == conf_described_max)
+		return false;
+	const struct name_row *row = &names[(*at)++];
+	bool is_plugin = row->class == CONF_CLASS_PLUGIN;
+
+	*ret = (struct conf_def){ .name = row->name, .def = is_plugin && !row->detail[0] ? NULL : row->detail,
+				  .doc = is_plugin ? "Java plugins cannot be loaded." : reason_text(row->reason),
+				  .type = row->type, .no_effect = true };
+	return true;
+}
+
+bool conf_keeps_ignored(struct str name)
+{
+	const struct name_row *row = find_name(name, false);
+
+	return row && row->class == CONF_CLASS_NO_EFFECT && row->type && row->type != CONF_PASSWORD;
 }
 
 static void describe_unknown(struct text *t, struct str name)

@@ -138,7 +138,7 @@ of them that is set counts.
 Moldau accepts these settings of Kafka, so that existing files and tools keep working. A broker warns of each one in its
 file.
 
-{reasons_table(rows, "BROKER_NO_EFFECT", "IGNORED")}
+{reasons_table(rows, "BROKER_NO_EFFECT", "DESCRIBED", "IGNORED")}
 These are accepted for a topic:
 
 {reasons_table(rows, "TOPIC_NO_EFFECT", "IGNORED_TOPIC")}

@@ -59,6 +59,7 @@ function add(lists, id, entry,   before) {
 		fail(name " has two rows")
 	if (kind == "REASON") { order[++reasons] = name; reason[name] = text(f[2]) }
 	else if (kind == "PROVIDER") items["BROKER"] = items["BROKER"] ".It Sy " name "\n" sentences(text(f[2]))
+	else if (kind == "DESCRIBED") add(ignored, f[4], name)
 	else if (kind == "IGNORED") add(ignored, f[2], name)
 	else if (kind == "IGNORED_TOPIC") add(ignored_topic, f[2], name)
 	else if (kind == "REFUSED") add(refused, f[3], name " (" text(f[2]) ")")

@@ -161,6 +161,28 @@ static void describe_stored(struct control *x, const struct describe_configs_req
 	}
 }
 
+/* Kafka's settings that have no effect here, except those that describe_stored() adds. */
+static void describe_ignored(struct control *x, const struct describe_configs_request *q,
+			     const struct describe_configs_request_describe_configs_resource *r,
+			     struct describe_configs_response_describe_configs_result *a)
+{
+	struct conf_def d;
+
+	for (uint32_t at = 0; conf_next_described(&at, &d);) {
+		struct meta_value v[2];
+		int n = 0;
+
+		if (!wanted(r, d.name) || meta_conf_get(x->m, "brokers", r->resource_name, d.name) ||
+		    meta_conf_get(x->m, "brokers", STR(""), d.name))
+			continue;
+		if (conf_ignored_str(x->conf, d.name))
+			v[n++] = (struct meta_value){ d.name, conf_ignored_str(x->conf, d.name), META_STATIC, 1 };
+		if (d.def)
+			v[n++] = (struct meta_value){ d.name, d.def, META_DEFAULT, 1 };
+		show(x, q, &d, v, n, n > 0 ? v[0].value : NULL, &a->configs[a->configs_n++]);
+	}
+}
+
 static uint32_t count_stored(const struct control *x, struct str layer)
 {
 	const struct meta_conf *stored = meta_conf(x->m, "brokers", layer);
@@ -226,8 +248,9 @@ static void describe_broker(struct control *x, const struct describe_configs_req
 						" or empty string, but received ", 0, "").p, r->resource_name, "");
 		return;
 	}
-	a->configs = control_alloc(x, conf_defs_n + count_stored(x, r->resource_name) + count_stored(x, STR("")),
-				   sizeof *a->configs);
+	uint32_t stored_n = count_stored(x, r->resource_name) + count_stored(x, STR(""));
+
+	a->configs = control_alloc(x, conf_defs_n + conf_described_max + stored_n, sizeof *a->configs);
 	for (uint32_t i = 0; i < conf_defs_n; i++) {
 		const struct conf_def *d = &conf_defs[i];
 		int from = 0;
@@ -248,8 +271,10 @@ static void describe_broker(struct control *x, const struct describe_configs_req
 		}
 		show(x, q, d, v + from, n - from, n > 0 ? v[from].value : NULL, &a->configs[a->configs_n++]);
 	}
-	if (!all)
+	if (!all) {
+		describe_ignored(x, q, r, a);
 		describe_stored(x, q, r, r->resource_name, a);
+	}
 	describe_stored(x, q, r, STR(""), a);
 }
 

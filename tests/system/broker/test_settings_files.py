@@ -243,7 +243,8 @@ int fdatasync(int fd)
         ("log.flush.interval.messages=1", 1, True),
         ("log.flush.interval.ms=0", 1, True),
         ("log.flush.interval.messages=1000", -1, True),
-        ("log.flush.interval.messages=1000", 1, False),
+        ("log.flush.interval.messages=1000", 1, True),       # the only replica
+        ("num.partitions=1", 1, False),
         ("num.partitions=1", -1, False),
     ],
 )
@@ -284,6 +285,13 @@ def test_dynamic_settings_without_effect_are_described(pair):
     (future,) = admin.alter_configs([ConfigResource("broker", "1", set_config=shown | hidden)]).values()
     future.result(30)
     wait_for("all are listed", lambda: (shown | dict.fromkeys(hidden)).items() <= described(pair).items())
+
+
+def test_kafkas_settings_without_effect_are_described_with_their_default_or_the_files_value(pair):
+    pair.start("num.network.threads=5", "delegation.token.secret.key=secret")
+    expected = {"background.threads": "10", "num.network.threads": "5", "delegation.token.secret.key": None,
+                "log.cleaner.enable": "true", "create.topic.policy.class.name": None}
+    assert expected.items() <= described(pair).items()
 
 
 @pytest.mark.parametrize("name, warns", [("NOPE", True), ("plaintext", False)])

@@ -7,7 +7,7 @@ from pathlib import Path
 from .brokers import HERE, java
 
 TOP = Path(HERE).parents[2]
-SETTING = re.compile(r'^(BROKER|TOPIC)(?:_NO_EFFECT)?\("([^"]+)", \w+, (?:NULL|"([^"]*)")', re.MULTILINE)
+SETTING = re.compile(r'^(BROKER|TOPIC|DESCRIBED)(?:_NO_EFFECT)?\("([^"]+)", \w+, (?:NULL|"([^"]*)")', re.MULTILINE)
 ROW = re.compile(r"^\| `([^`]+)` \| (?:unset|`([^`]*)`) \| (?:unset|`([^`]*)`) \|", re.MULTILINE)
 TEMPORARY = "<system temporary directory>"
 
@@ -16,7 +16,8 @@ def find_differences(class_path):
     """A set of (name, Kafka's default, Moldau's). An unset default is empty."""
     output = subprocess.check_output(java(class_path, "-Djava.io.tmpdir=/tmp", f"{HERE}/Defaults.java"), text=True)
     kafka = {(kind, name): value for kind, name, value in (line.split("\t") for line in output.splitlines())}
-    settings = SETTING.findall((TOP / "proto/settings.def").read_text().replace(TEMPORARY, "/tmp"))
+    text = (TOP / "proto/settings.def").read_text().replace(TEMPORARY, "/tmp")
+    settings = [(kind.replace("DESCRIBED", "BROKER"), name, value) for kind, name, value in SETTING.findall(text)]
     shared = [(name, kafka[kind, name], value) for kind, name, value in settings if (kind, name) in kafka]
     assert len(shared) > 150, "the settings were not recognized"
     return {(name, theirs, ours) for name, theirs, ours in shared if theirs != ours}
