@@ -19,8 +19,8 @@ KAFKA_VARIABLES = %D%/dev/variables/jaas_file.c %D%/dev/variables/jaas_file.h %D
 	%D%/dev/variables/translation.h %D%/dev/variables/variables.c %D%/dev/variables/variables.h
 moldau_SOURCES += $(KAFKA_VARIABLES) %D%/dev/dev_startup.c %D%/dev/dev_startup.h %D%/dev/dev_variables.c \
 	%D%/dev/dev_variables.h %D%/dev/dev_volume.c %D%/dev/dev_volume.h
-moldau_SOURCES += %D%/dev/dev_properties.c %D%/dev/dev_properties.h %D%/profile/local_broker.c \
-	%D%/profile/local_broker.h
+moldau_SOURCES += %D%/dev/dev_properties.c %D%/dev/dev_properties.h %D%/local_broker.c \
+	%D%/local_broker.h
 moldau_SOURCES += %D%/hosts/administrator.c %D%/hosts/administrator.h %D%/hosts/bucket.c %D%/hosts/bucket.h \
 	%D%/hosts/signer.c %D%/hosts/signer.h %D%/hosts/changes.c %D%/hosts/common.c \
 	%D%/hosts/common.h %D%/hosts/directory.c %D%/hosts/directory.h %D%/hosts/host_probe.c \

@@ -33,7 +33,7 @@
 #include "os/cpu_os.h"
 #include "os/net/listen_os.h"
 #include "os/shm_os.h"
-#include "tools/profile/local_broker.h"
+#include "tools/local_broker.h"
 
 #define TEXT_MAX (PATH_MAX + 64)
 #define QUORUM_MAX 5

@@ -6,11 +6,11 @@
 
 #include "base/mem.h"
 #include "base/strings.h"
-#include "local_broker.h"
 #include "profile_file.h"
 #include "json/record.h"
 #include "tools/control/access_requests.h"
 #include "tools/control/clusters.h"
+#include "tools/local_broker.h"
 
 #define SCRAM_LISTENER "bootstrapBrokerStringSaslScram"
 

@@ -11,8 +11,8 @@
  *   LOCAL-2 anyone can bind an abstract name, so the command believes only its own user and the user of process 1.
  *   LOCAL-3 containers that share a network do not find each other's brokers: the name contains the pid namespace.
  */
-#ifndef TOOLS_PROFILE_LOCAL_BROKER_H
-#define TOOLS_PROFILE_LOCAL_BROKER_H
+#ifndef TOOLS_LOCAL_BROKER_H
+#define TOOLS_LOCAL_BROKER_H
 
 #include <stdint.h>
 
