@@ -171,8 +171,16 @@ static bool move_leader(struct plan *k, struct planner_partition *p, int32_t min
 	return true;
 }
 
+static bool is_moved(const struct planner_partition *p)
+{
+	for (int32_t i = 0; i < p->target.n; i++)
+		if (!meta_ids_has(&p->replicas, p->target.v[i]))
+			return true;
+	return false;
+}
+
 /* Wide gaps first, so that no broker gives up a leadership that it needs back later. */
-static void balance_leaders(struct plan *k)
+static void balance_leaders(struct plan *k, bool only_moved)
 {
 	for (uint32_t n = 0; n < k->partitions_n; n++) {
 		int32_t b = find_broker(k, k->partitions[n].target.v[0]);
@@ -184,7 +192,8 @@ static void balance_leaders(struct plan *k)
 		bool moved = false;
 
 		for (uint32_t n = 0; n < k->partitions_n; n++)
-			moved |= move_leader(k, &k->partitions[n], (int32_t)gap);
+			if (!only_moved || is_moved(&k->partitions[n]))
+				moved |= move_leader(k, &k->partitions[n], (int32_t)gap);
 		if (!moved)
 			gap = gap == 3 ? 2 : gap / 2;
 	}
@@ -240,8 +249,10 @@ int planner_plan(const struct planner_broker *brokers, uint32_t brokers_n, struc
 			if (!move_replicas(&k, GOAL_WEIGHT) && !moved)
 				break;
 		}
-		balance_leaders(&k);
 	}
+	/* A replica takes the place of the drained one, so a single broker could otherwise get all its leaderships. */
+	if (err == OK)
+		balance_leaders(&k, !balance);
 	mem_free(k.loads);
 	return err;
 }

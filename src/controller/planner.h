@@ -29,8 +29,9 @@ struct planner_partition {
 };
 
 /*
- * Sets each partition's target. balance false: only replicas of drained brokers move. E_LIMIT: partition *ret_stuck has
- * more replicas than there are brokers left for it; the targets are then of no use.
+ * Sets each partition's target. balance false: only replicas of drained brokers move, and only their partitions may
+ * get another preferred leader. E_LIMIT: partition *ret_stuck has more replicas than there are brokers left for it; the
+ * targets are then of no use.
  */
 int planner_plan(const struct planner_broker *brokers, uint32_t brokers_n, struct planner_partition *partitions,
 		 uint32_t partitions_n, bool balance, uint32_t *ret_stuck) MUST_CHECK;

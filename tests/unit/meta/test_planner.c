@@ -132,6 +132,22 @@ Test(planner, a_drain_moves_nothing_else_and_spares_brokers_that_are_down)
 	}
 }
 
+Test(planner, scaling_from_six_brokers_to_three_leaves_the_preferred_leaders_even)
+{
+	for (uint64_t seed = 0; seed < 100; seed++) {
+		struct cluster c;
+		struct rng rng;
+
+		rng_init(&rng, seed);
+		make_cluster(&c, &rng, 6, 6, true);
+		plan(&c, true);
+		c.brokers[3].use = c.brokers[4].use = c.brokers[5].use = PLANNER_DRAINED;
+		plan(&c, false);
+		c.brokers_n = 3;
+		cr_assert_leq(spread(&c, 1), 1, "seed %lu", seed);
+	}
+}
+
 Test(planner, too_few_brokers_are_refused)
 {
 	struct cluster c;
