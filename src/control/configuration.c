@@ -76,6 +76,17 @@ static const char *const allowed[] = {
 	"connections.max.reauth.ms",
 	"disk.bytes.per.second",
 	"metrics.restricted",
+	"backup.wait.max.ms",
+	"connection.failed.authentication.delay.ms",
+	"errors.deadletterqueue.",
+	"log.remote.copy.lag.",
+	"log.scrub.bytes.per.second",
+	"max.decompressed.message.bytes",
+	"max.request.partition.size.limit",
+	"offset.metadata.max.bytes",
+	"producers.max",
+	"quota.window.",
+	"telemetry.max.bytes",
 	"ssl.principal.mapping.rules",
 };
 

@@ -267,8 +267,19 @@ def test_letters_are_written_after_every_process_has_died_although_no_consumer_c
         offset: str(offset) for offset in range(10)}
 
 
+def test_the_kafka_version_of_a_managed_cluster_has_dead_letters(replicated):
+    queue = make_queue(replicated(brokers=1, settings={**SETTINGS, "kafka.version": "4.1"}), "managed")
+    queue.produce(["x"])
+    a = queue.member()
+    take(a, 1)
+    assert a.acknowledge((0, 0, REJECT)) == 0 and letters_of(queue, 1)[0]["value"] == "x"
+
+
 def test_below_share_version_2_records_are_dropped_and_health_says_so(replicated):
-    cluster = replicated(brokers=1, settings={**SETTINGS, "kafka.version": "4.3"})
+    cluster = replicated(brokers=1, settings=SETTINGS)
+    with Connection(cluster.bootstrap) as kafka:
+        downgrade = {"feature": "share.version", "max_version_level": 1, "upgrade_type": 2}
+        assert kafka.call("UpdateFeatures", 1, timeout_ms=60_000, feature_updates=[downgrade])["error_code"] == 0
     queue = make_queue(cluster, "old")
     queue.produce(["x"])
     a = queue.member()

@@ -2,12 +2,14 @@
 #include "base/strings.h"
 #include "broker/coordinator/share/share_letters.h"
 #include "broker/security.h"
+#include "wire/kafka_release.h"
 
+/* Clients take no part in this, so it does not depend on kafka.version, which no managed cluster has at 4.4. */
 bool letters_are_supported(const struct gproc *p)
 {
 	int16_t lowered = image_limits(p->im).features.lowered[FEATURE_SHARE];
 
-	return feature_level(FEATURE_SHARE, p->groups.kafka_release, lowered) >= FEATURE_SHARE_DEAD_LETTERS;
+	return feature_level(FEATURE_SHARE, KAFKA_RELEASE_LATEST, lowered) >= FEATURE_SHARE_DEAD_LETTERS;
 }
 
 static bool author_may(struct gproc *p, struct bytes author, enum acl_operation operation, enum acl_resource resource,

@@ -27,7 +27,7 @@ enum letter_target {
 	TARGET_REFUSED,			/* until somebody changes a setting or the topic */
 };
 
-/* Whether share.version has dead letters. */
+/* False if an administrator has lowered share.version. */
 bool letters_are_supported(const struct gproc *p);
 /* Sets *ret for TARGET_READY, and appends the reason to `why` for TARGET_REFUSED. */
 enum letter_target letter_target_find(struct gproc *p, const struct image_dead_letters *conf, struct image_topic *ret,
