@@ -161,10 +161,19 @@ void client_config_read_file(const char *path, struct client_config *ret)
 	client_config_apply(ret);
 }
 
+static bool is_taken(const struct client_config *config, const char *name)
+{
+	for (size_t i = 0; i < config->taken_n; i++)
+		if (strcmp(config->taken[i], name) == 0)
+			return true;
+	return false;
+}
+
 void client_config_apply(struct client_config *config)
 {
 	for (uint32_t i = 0; i < config->properties.n; i++)
-		(void)client_config_check_property(&config->properties.v[i]);
+		if (!is_taken(config, config->properties.v[i].name))
+			(void)client_config_check_property(&config->properties.v[i]);
 	struct str protocol = get_trimmed(config, "security.protocol");
 	bool sasl_ssl = str_is_nocase(protocol, "SASL_SSL");
 

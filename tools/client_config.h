@@ -48,6 +48,8 @@ struct client_config {
 	enum sasl_mechanism mechanism;
 	struct properties properties;
 	struct jaas jaas;
+	const char *taken[16];		/* properties that the caller implements, so that they get no warning */
+	size_t taken_n;
 	char *token, date[20];
 	struct aws_settings aws;
 };

@@ -258,7 +258,7 @@ static int get_credential(void *ctx, struct sasl_credential *ret)
 	return config->sasl ? OK : E_NOENT;
 }
 
-static void report_unreachable(const struct kc *k, int err)
+static void report_unreachable(const struct kc *k, int err, bool is_kafka_tool)
 {
 	bool is_refused = err == E_PERM || k->failure.is_handshake_cut;
 	char what[800];
@@ -277,6 +277,10 @@ static void report_unreachable(const struct kc *k, int err)
 
 		snprintf(origin, sizeof origin, "the address is that of %s", k->config.name);
 		cli_error(what, origin, err == E_PERM ? "Check the credentials." : NULL);
+		return;
+	}
+	if (is_kafka_tool && !is_refused) {
+		cli_error(what, NULL, "Check --bootstrap-server. A listener with TLS or SASL needs --command-config.");
 		return;
 	}
 	cli_error(what, NULL, is_refused ? "Check the file of --command-config." : k->failure.was_open ?
@@ -309,19 +313,12 @@ static int reach_any_broker(struct kc *k)
 	return err;
 }
 
-struct kc *kc_open_with_config(const struct cli *c, const struct client_config *config)
+static void start_client(struct kc *k, const char *bootstrap)
 {
 	static const struct kafka_client_security security = { get_tls, get_credential, NULL };
-	const char *env = getenv("MOLDAU_BOOTSTRAP");
-	struct kc *k = mem_alloc(sizeof *k);
 
 	k->next = opened;
 	opened = k;
-	k->config = *config;
-	k->timeout_ms = (int)cli_number(c, "timeout", 30, 1, 3600) * 1000;
-	const char *bootstrap = client_config_bootstrap(&k->config, c, env && *env ? env : "127.0.0.1:9092");
-
-	name_cluster_if_destructive(k, c, bootstrap);
 	log_os_least("error");		/* a refused connection is reported here, and not in a log line */
 	arena_init(&k->storage.arena, 64 << 10, 1u << 30);
 	k->wakeup = (struct loop_timer){ .fire = on_wakeup, .user = k };
@@ -334,13 +331,26 @@ struct kc *kc_open_with_config(const struct cli *c, const struct client_config *
 		k->net, loop_os_port(k->loop), clock_os(), k->config.client_id ? k->config.client_id : CLIENT_ID,
 		RESPONSE_BYTES_MAX, &security, &k->config }, str_of(bootstrap));
 	kafka_cluster_check_identities(k->cluster);
+}
+
+struct kc *kc_open_with_config(const struct cli *c, const struct client_config *config)
+{
+	const char *env = getenv("MOLDAU_BOOTSTRAP");
+	struct kc *k = mem_alloc(sizeof *k);
+
+	k->config = *config;
+	k->timeout_ms = (int)cli_number(c, "timeout", 30, 1, 3600) * 1000;
+	const char *bootstrap = client_config_bootstrap(&k->config, c, env && *env ? env : "127.0.0.1:9092");
+
+	name_cluster_if_destructive(k, c, bootstrap);
+	start_client(k, bootstrap);
 	if (k->config.through_control_plane)
 		return k;
 	int err = reach_any_broker(k);
 
 	if (err == OK)
 		return k;
-	report_unreachable(k, err);
+	report_unreachable(k, err, false);
 	kc_close(k);
 	return NULL;
 }
@@ -368,6 +378,33 @@ struct kc *kc_open_for_access(const struct cli *c)
 
 	destination_resolve_for_access(c, &config);
 	return kc_open_with_config(c, &config);
+}
+
+struct kc *kc_open_waiting(const struct client_config *config, int timeout_ms, int64_t wait_ms)
+{
+	const struct timespec pause = { 0, AGAIN_MS * 1000000 };
+	struct kc *k = mem_alloc(sizeof *k);
+	int64_t began_ms = now_ms();
+
+	k->config = *config;
+	k->timeout_ms = timeout_ms;
+	start_client(k, k->config.bootstrap);
+	int err = reach_any_broker(k);
+
+	while (err != OK && err != E_PERM && now_ms() - began_ms < wait_ms) {
+		if (!k->away_told && now_ms() - began_ms > TELL_MS) {
+			cli_error("no broker responds yet; waiting for one", k->config.bootstrap, NULL);
+			k->away_told = true;
+		}
+		nanosleep(&pause, NULL);
+		err = reach_any_broker(k);
+	}
+	k->away_told = false;
+	if (err == OK)
+		return k;
+	report_unreachable(k, err, true);
+	kc_close(k);
+	return NULL;
 }
 
 void kc_close(struct kc *k)
@@ -416,7 +453,7 @@ int32_t kc_leader(const struct kc *k, const char *topic, int32_t partition)
 	return kafka_cluster_leader(k->cluster, str_of(topic), partition);
 }
 
-int kc_metadata(struct kc *k, const char *topic, struct metadata_response *ret)
+static int query_metadata(struct kc *k, const char *topic, bool creates, int version, struct metadata_response *ret)
 {
 	struct metadata_request_metadata_request_topic wanted = { .name = str_of(topic) };
 	struct metadata_request request;
@@ -424,8 +461,23 @@ int kc_metadata(struct kc *k, const char *topic, struct metadata_response *ret)
 	wire_init(&wire_metadata_request, &request);
 	request.topics = &wanted;
 	request.topics_n = topic ? 1 : -1;
-	request.allow_auto_topic_creation = false;
-	return kc_query(k, KAFKA_METADATA, 9, &request, ret);
+	request.allow_auto_topic_creation = creates;
+	return kc_query(k, KAFKA_METADATA, version, &request, ret);
+}
+
+int kc_metadata(struct kc *k, const char *topic, struct metadata_response *ret)
+{
+	return query_metadata(k, topic, false, 9, ret);
+}
+
+int kc_metadata_creating(struct kc *k, const char *topic, struct metadata_response *ret)
+{
+	return query_metadata(k, topic, true, 9, ret);
+}
+
+int kc_metadata_with_ids(struct kc *k, struct metadata_response *ret)
+{
+	return query_metadata(k, NULL, false, 12, ret);
 }
 
 int kc_broker_metadata(struct kc *k, struct metadata_response *ret)

@@ -45,6 +45,11 @@ struct kc *kc_open_with_own_id(const struct cli *c);
  * through the control plane (control/access_requests.h), and kc_route() must not be used.
  */
 struct kc *kc_open_for_access(const struct cli *c);
+/*
+ * For Kafka's tools. It takes over a config that client_config_apply() has completed, and keeps trying for wait_ms
+ * while no broker accepts the connection.
+ */
+struct kc *kc_open_waiting(const struct client_config *config, int timeout_ms, int64_t wait_ms);
 void kc_close(struct kc *k);
 const struct client_config *kc_config(const struct kc *k);
 /* From now on an answer may take so much longer than --timeout: the broker works on it. */
@@ -87,6 +92,10 @@ void kc_until(struct kc *k, const volatile sig_atomic_t *ended);
 int32_t kc_leader(const struct kc *k, const char *topic, int32_t partition);
 /* Metadata of one topic, or of all if it is NULL. */
 int kc_metadata(struct kc *k, const char *topic, struct metadata_response *ret) MUST_CHECK;
+/* Metadata of one topic, which the broker creates if it is missing and auto.create.topics.enable allows that. */
+int kc_metadata_creating(struct kc *k, const char *topic, struct metadata_response *ret) MUST_CHECK;
+/* Metadata of all topics, in a version that has their ids. */
+int kc_metadata_with_ids(struct kc *k, struct metadata_response *ret) MUST_CHECK;
 /* Names no topic, so a broker with ACLs has nothing to refuse and to log. */
 int kc_broker_metadata(struct kc *k, struct metadata_response *ret) MUST_CHECK;
 /* The ids of the brokers that run, in the arena. Metadata also lists those that went down a moment ago. */

@@ -9,6 +9,7 @@
 #include "cli.h"
 #include "complete.h"
 #include "config.h"
+#include "kafka/dispatch.h"
 
 static int cmd_version(int argc, char **argv)
 {
@@ -134,6 +135,7 @@ int main(int argc, char **argv)
 {
 	fill_descriptors();
 	atexit(check_output);
+	kafka_tool_dispatch(argc, argv);
 	if (argc < 2)
 		return usage(stderr);
 	if (strcmp(argv[1], "__complete") == 0)

@@ -1,9 +1,12 @@
 /* route.c - see route.h. */
 #include "route.h"
 
+#include <poll.h>
+
 #include "wire/kafka_error.h"
 
 #define NEW_TOPIC_ATTEMPTS 10		/* about a second, for a topic to reach all brokers */
+#define AWAIT_PAUSE_MS 20
 #define FETCH_VERSION_WITH_TAGS 12
 
 struct kafka_route route_to_group(const char *group)
@@ -123,6 +126,27 @@ int route_describe_topic(struct kc *k, const char *topic, struct metadata_respon
 	if (err != OK)
 		return kc_fail(k, "cannot find the topic", err);
 	return code ? kc_refused(topic, code, STR_NULL) : CLI_OK;
+}
+
+int route_probe_topic(struct kc *k, const char *topic, bool creates, int16_t *ret_code)
+{
+	struct metadata_response metadata;
+	int err = creates ? kc_metadata_creating(k, topic, &metadata) : kc_metadata(k, topic, &metadata);
+
+	*ret_code = (int16_t)(err == OK ? topic_error(&metadata) : 0);
+	return err;
+}
+
+int route_await_topic(struct kc *k, const char *topic, int64_t wait_ms, int16_t *ret_code)
+{
+	for (int64_t waited_ms = 0;; waited_ms += AWAIT_PAUSE_MS) {
+		arena_reset(kc_arena(k));
+		int err = route_probe_topic(k, topic, true, ret_code);
+
+		if (err != OK || !kafka_error_retriable(*ret_code) || waited_ms >= wait_ms)
+			return err;
+		(void)poll(NULL, 0, AWAIT_PAUSE_MS);
+	}
 }
 
 /* ---- all brokers ---- */

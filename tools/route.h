@@ -36,6 +36,11 @@ int route_list_end(struct kc *k, struct kafka_route *route, int16_t *ret_code, i
 /* kc_metadata() of one topic, which may have just been created through another broker. Returns an exit code. */
 int route_describe_topic(struct kc *k, const char *topic, struct metadata_response *ret);
 
+/* *ret_code is Kafka's error for the topic. `creates` lets the broker create it, as for a Kafka client. */
+int route_probe_topic(struct kc *k, const char *topic, bool creates, int16_t *ret_code) MUST_CHECK;
+/* The same with `creates`, repeated for wait_ms while the topic is missing. */
+int route_await_topic(struct kc *k, const char *topic, int64_t wait_ms, int16_t *ret_code) MUST_CHECK;
+
 /* One request to every broker, for what each coordinates. */
 struct route_broadcast {
 	const char *subject;		/* for messages: "groups" */

@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include "tools/admin/topic_requests.h"
 #include "tools/route.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
@@ -102,7 +103,6 @@ bool topic_deletion_check_not_internal(const char *topic)
 
 int topic_deletion_command(struct kc *k, const struct cli *c)
 {
-	struct delete_topics_request q;
 	struct delete_topics_response r;
 	struct str names[64];
 	int status = CLI_OK;
@@ -112,13 +112,9 @@ int topic_deletion_command(struct kc *k, const struct cli *c)
 			return CLI_FAILED;
 	if (!confirm_deletion(k, c))
 		return CLI_FAILED;
-	wire_init(&wire_delete_topics_request, &q);
 	for (int i = 1; i < c->n_args; i++)
 		names[i - 1] = str_of(c->args[i]);
-	q.topic_names = names;
-	q.topic_names_n = c->n_args - 1;
-	q.timeout_ms = kc_patience_ms(k);
-	int err = kc_call(k, KC_ANY, KAFKA_DELETE_TOPICS, 5, &q, &r);
+	int err = topic_requests_delete(k, names, c->n_args - 1, &r);
 	if (err != OK)
 		return kc_fail(k, "cannot delete the topic", err);
 	for (int32_t i = 0; i < r.responses_n; i++) {

@@ -10,6 +10,7 @@
 #include "tools/admin/topic_move.h"
 #include "tools/admin/cluster_admin.h"
 #include "tools/admin/topic_offsets.h"
+#include "tools/admin/topic_requests.h"
 #include "tools/admin/topic_sizes.h"
 #include "tools/backup/restore.h"
 #include "tools/kclient.h"
@@ -169,16 +170,10 @@ static void add_partition_rows(struct cli_table *t, const char *topic, const jso
 /* The settings of a topic, those of the broker that it has among them. */
 static int read_configs(struct kc *k, const char *topic, struct describe_configs_response *r)
 {
-	struct describe_configs_request q;
-	struct describe_configs_request_describe_configs_resource one = { .resource_type = RESOURCE_TOPIC,
-		.resource_name = str_of(topic), .configuration_keys_n = -1 };
+	int err = topic_requests_describe_configs(k, topic, r);
 
-	wire_init(&wire_describe_configs_request, &q);
-	q.resources = &one;
-	q.resources_n = 1;
-	int err = kc_query(k, KAFKA_DESCRIBE_CONFIGS, 4, &q, r);
-	if (err != OK || r->results_n != 1)
-		return kc_fail(k, "cannot describe the topic's settings", err != OK ? err : E_BAD);
+	if (err != OK)
+		return kc_fail(k, "cannot describe the topic's settings", err);
 	if (r->results[0].error_code != 0)
 		return kc_refused(topic, r->results[0].error_code, r->results[0].error_message);
 	return CLI_OK;
@@ -377,19 +372,17 @@ static int read_settings(const struct cli *c, struct setting *v, int most)
 
 static int create(struct kc *k, const struct cli *c)
 {
-	struct create_topics_request q;
 	struct create_topics_response r;
 	struct create_topics_request_creatable_topic topics[64];
 	struct create_topics_request_creatable_topic_config configs[SETTINGS_MAX];
 	struct setting settings[SETTINGS_MAX];
-	int n = read_settings(c, settings, SETTINGS_MAX), v = kc_version(k, KAFKA_CREATE_TOPICS, 7), status = CLI_OK;
+	int n = read_settings(c, settings, SETTINGS_MAX), status = CLI_OK;
 
 	if (n < 0)
 		return CLI_USAGE;
 	for (int i = 0; i < n; i++)
 		configs[i] = (struct create_topics_request_creatable_topic_config){ settings[i].name,
 										   settings[i].value };
-	wire_init(&wire_create_topics_request, &q);
 	for (int i = 1; i < c->n_args; i++) {
 		struct create_topics_request_creatable_topic *t = &topics[i - 1];
 
@@ -400,10 +393,7 @@ static int create(struct kc *k, const struct cli *c)
 		t->configs = configs;
 		t->configs_n = n;
 	}
-	q.topics = topics;
-	q.topics_n = c->n_args - 1;
-	q.timeout_ms = kc_patience_ms(k);
-	int err = kc_call(k, KC_ANY, KAFKA_CREATE_TOPICS, v, &q, &r);
+	int err = topic_requests_create(k, topics, c->n_args - 1, &r);
 	if (err != OK)
 		return kc_fail(k, "cannot create the topic", err);
 	for (int32_t i = 0; i < r.topics_n; i++) {
@@ -490,7 +480,6 @@ static int alter(struct kc *k, const struct cli *c)
 
 static int add_partitions(struct kc *k, const struct cli *c)
 {
-	struct create_partitions_request q;
 	struct create_partitions_response r;
 	struct create_partitions_request_create_partitions_topic t;
 
@@ -498,15 +487,11 @@ static int add_partitions(struct kc *k, const struct cli *c)
 		cli_error("add-partitions wants --partitions N, the new total", NULL, NULL);
 		return CLI_USAGE;
 	}
-	wire_init(&wire_create_partitions_request, &q);
 	memset(&t, 0, sizeof t);
 	t.name = str_of(c->args[1]);
 	t.count = (int32_t)cli_number(c, "partitions", 1, 1, 100000);
 	t.assignments_n = -1;
-	q.topics = &t;
-	q.topics_n = 1;
-	q.timeout_ms = kc_patience_ms(k);
-	int err = kc_call(k, KC_ANY, KAFKA_CREATE_PARTITIONS, 3, &q, &r);
+	int err = topic_requests_add_partitions(k, &t, &r);
 	if (err != OK)
 		return kc_fail(k, "cannot add partitions", err);
 	if (r.results_n != 1 || r.results[0].error_code != 0)

@@ -8,8 +8,10 @@
 
 #include "base/conf.h"
 #include "base/minmax.h"
+#include "consume.h"
 #include "last_records.h"
 #include "member.h"
+#include "os/clock_os.h"
 #include "tools/topic_selection.h"
 #include "wire/kafka_error.h"
 
@@ -45,9 +47,10 @@ static const struct cli_option options[] = {
 	CLI_COMMON
 };
 
-#define TOPICS_MAX 128			/* cli.h: arguments and options of a line */
+#define TOPICS_MAX 4096
 #define COMMIT_S 1			/* what was printed in it is printed again after a kill */
 #define IDLE_MS 500
+#define NO_TOPIC_MS 50			/* between searches while there is no topic to read */
 #define LOOK_S 5			/* partitions may be added meanwhile */
 
 struct part {
@@ -64,7 +67,11 @@ struct range {				/* what the options say of where to begin and to end */
 
 struct consumer {
 	struct kc *k;
-	const struct cli *c;
+	const struct cli *c;		/* of `moldau consume`; NULL with a plan */
+	const struct consume_plan *plan;	/* NULL without one */
+	const char *group;
+	int64_t active_ms;		/* when the last record came, or the reading began */
+	bool has_records, has_failed, was_idle;
 	struct topic_selection topics[TOPICS_MAX];
 	const char *names[TOPICS_MAX];
 	int32_t known[TOPICS_MAX];	/* partitions that each had when we came */
@@ -79,7 +86,41 @@ struct consumer {
 	struct member *member;		/* NULL: of no group */
 };
 
-static volatile sig_atomic_t ended;	/* the user wants an end */
+static volatile sig_atomic_t ended;	/* the user wants an end, by this signal */
+
+static int64_t now_ms(void)
+{
+	return (int64_t)(clock_os()->mono_us(clock_os()) / 1000);
+}
+
+/* How long a fetch may wait for records. */
+static int32_t choose_wait_ms(const struct consumer *s)
+{
+	if (!s->plan || s->plan->idle_ms < 0)
+		return IDLE_MS;
+	return (int32_t)clamp(s->plan->idle_ms - (now_ms() - s->active_ms), 0, IDLE_MS);
+}
+
+/* After a round of fetches. Time in which records were printed does not count as idle. */
+static bool has_idled(struct consumer *s)
+{
+	if (s->has_records)
+		s->active_ms = now_ms();
+	else if (s->plan && s->plan->idle_ms >= 0)
+		s->was_idle = now_ms() - s->active_ms >= s->plan->idle_ms;
+	s->has_records = false;
+	return s->was_idle;
+}
+
+static bool on_planned_record(void *ctx, const struct fetched_record *fetched)
+{
+	struct consumer *s = ctx;
+
+	s->has_records = true;
+	s->has_failed = !s->plan->on_record(s->plan->ctx, fetched);
+	s->left -= s->left > 0;
+	return s->left != 0 && !s->has_failed;
+}
 
 static bool on_record(void *ctx, const struct fetched_record *fetched)
 {
@@ -112,6 +153,20 @@ static int out_of_range(struct consumer *s, struct cursor *p)
 	return CLI_FAILED;
 }
 
+/* Records that still exist are never skipped: only an offset past the end moves to the end. */
+static int reset_offset(struct consumer *s, struct cursor *p)
+{
+	int64_t end = 0;
+	int st = reader_find_offset(&s->reader, p, ROUTE_LATEST, &end);
+
+	if (st != CLI_OK)
+		return st;
+	if (p->next <= end || s->plan->resets_to_earliest)
+		return reader_skip_to_start(&s->reader, p);
+	p->next = end;
+	return CLI_OK;
+}
+
 static int fetch(struct consumer *s, struct cursor *p, int32_t wait_ms)
 {
 	int16_t code;
@@ -119,11 +174,13 @@ static int fetch(struct consumer *s, struct cursor *p, int32_t wait_ms)
 
 	if (err == OK && code == KAFKA_OFFSET_OUT_OF_RANGE) {
 		p->end = -1;		/* retention was faster than the group, or than we: there is more to read */
+		if (s->plan)
+			return reset_offset(s, p);
 		return s->range.start == AT_OFFSET ? out_of_range(s, p) : reader_skip_to_start(&s->reader, p);
 	}
 	if (err != OK || code != 0 || (s->range.exits_at_end && reader_is_stalled(&s->reader, p)))
 		return reader_fail(&s->reader, p, "cannot fetch", err, code);
-	return CLI_OK;
+	return s->has_failed ? CLI_FAILED : CLI_OK;
 }
 
 /* That of the first record from then on, or the end. */
@@ -177,7 +234,7 @@ static int place(struct consumer *s, struct part *p, bool is_new)
 	at->next = p->committed = s->member ? member_committed(s->member, at->route.key, at->route.partition) : -1;
 	int st = at->next >= 0 ? CLI_OK : find_start(s, at, is_new);
 
-	if (st == CLI_OK && (s->range.until_ms >= 0 || cli_has(s->c, "last")))
+	if (st == CLI_OK && (s->range.until_ms >= 0 || (s->c && cli_has(s->c, "last"))))
 		st = find_time(s, at, s->range.until_ms, &at->stop);
 	return st;
 }
@@ -245,7 +302,7 @@ static int read_once(struct consumer *s, bool *ret_end)
 
 		/* Who lags is asked without waiting; the last one of a quiet round waits. */
 		bool wait = *ret_end && i == s->n - 1 && !s->range.exits_at_end;
-		st = p->next < p->stop ? fetch(s, p, wait ? IDLE_MS : 0) : CLI_OK;
+		st = p->next < p->stop ? fetch(s, p, wait ? choose_wait_ms(s) : 0) : CLI_OK;
 		*ret_end &= cursor_is_at_end(p);
 		/* The next partition would otherwise take the turn that this one has waited for, in every round. */
 		if (p->awaits_quota) {
@@ -274,16 +331,33 @@ static void add_new_parts(struct consumer *s, const struct topic_selection *want
 	}
 }
 
+/* *ret_has_grown: the plan has added topics. */
+static int find_topics(struct consumer *s, bool *ret_has_grown)
+{
+	int before = s->topics_n;
+
+	arena_reset(kc_arena(s->k));
+	int st = s->plan ? s->plan->find_topics(s->plan->ctx, s->k, s) : CLI_OK;
+
+	*ret_has_grown = s->topics_n > before;
+	return st;
+}
+
 static int run(struct consumer *s)
 {
 	int st = find_parts(s);
 	time_t looked = time(NULL);
-	bool at_end = false;
+	bool at_end = false, has_grown;
 
-	while (st == CLI_OK && s->left != 0 && !unread() && !(at_end && s->range.exits_at_end)) {
+	s->active_ms = now_ms();
+	kc_until(s->k, &ended);
+	while (st == CLI_OK && s->left != 0 && !ended && !unread() && !(at_end && s->range.exits_at_end)) {
 		st = read_once(s, &at_end);
+		if (has_idled(s))
+			break;
 		if (st != CLI_OK || time(NULL) - looked < LOOK_S || s->range.until_ms >= 0)
 			continue;
+		st = find_topics(s, &has_grown);
 		for (int t = 0; t < s->topics_n; t++)
 			add_new_parts(s, &s->topics[t]);
 		looked = time(NULL);
@@ -310,6 +384,8 @@ static int commit(struct consumer *s)
 {
 	int st = CLI_OK;
 
+	if (s->plan && !s->plan->commits)
+		return CLI_OK;
 	for (int i = 0; i < s->n && st == CLI_OK; i++) {
 		struct part *p = &s->part[i];
 
@@ -322,17 +398,22 @@ static int commit(struct consumer *s)
 }
 
 /* Until the group shares the partitions anew. */
-static int read_shared(struct consumer *s, bool *ret_over)
+static int read_shared(struct consumer *s, bool *ret_over, bool *ret_has_grown)
 {
 	bool at_end, anew = false;
-	time_t last = time(NULL);
+	time_t last = time(NULL), looked = last;
 	int st = find_parts(s);
 
-	while (st == CLI_OK && !anew && !*ret_over) {
+	s->active_ms = now_ms();
+	while (st == CLI_OK && !anew && !*ret_over && !*ret_has_grown) {
 		st = read_once(s, &at_end);
 		if (s->n == 0)
 			poll(NULL, 0, IDLE_MS);
-		*ret_over = s->left == 0 || ended || unread() || (at_end && s->range.exits_at_end);
+		*ret_over = s->left == 0 || ended || unread() || (at_end && s->range.exits_at_end) || has_idled(s);
+		if (st == CLI_OK && time(NULL) - looked >= LOOK_S) {
+			st = find_topics(s, ret_has_grown);
+			looked = time(NULL);
+		}
 		if (st == CLI_OK && time(NULL) - last >= COMMIT_S) {
 			st = commit(s);
 			last = time(NULL);
@@ -347,28 +428,94 @@ static int read_shared(struct consumer *s, bool *ret_over)
 
 static void on_end(int signal)
 {
-	(void)signal;
-	ended = 1;
+	ended = signal;
+}
+
+static void catch_signals(void)
+{
+	struct sigaction end = { .sa_handler = on_end };
+
+	sigaction(SIGINT, &end, NULL);
+	sigaction(SIGTERM, &end, NULL);
 }
 
 static int run_in_group(struct consumer *s)
 {
-	struct sigaction end = { .sa_handler = on_end };
 	bool over = false;
 	int st = CLI_OK;
 
-	sigaction(SIGINT, &end, NULL);
-	sigaction(SIGTERM, &end, NULL);
-	s->member = member_new(s->k, cli_value(s->c, "group", ""), s->names, s->topics_n);
+	catch_signals();
+	s->member = member_new(s->k, s->group, s->names, s->topics_n);
 	while (st == CLI_OK && !over) {
+		bool has_grown = false;
+
 		kc_until(s->k, &ended);
 		st = member_join(s->member);
 		kc_until(s->k, NULL);
 		over = ended;
 		if (st == CLI_OK && !over)
-			st = read_shared(s, &over);
+			st = read_shared(s, &over, &has_grown);
+		if (has_grown)
+			member_subscribe(s->member, s->names, s->topics_n);
 	}
 	member_leave(s->member);
+	return st;
+}
+
+/* ---- plans ---- */
+
+bool consume_add_topic(struct consumer *consumer, const char *topic, const char *partitions)
+{
+	if (consumer->topics_n == TOPICS_MAX) {
+		cli_error("more than 4096 topics match", NULL, "Narrow the pattern.");
+		return false;
+	}
+	struct topic_selection *selection = &consumer->topics[consumer->topics_n];
+
+	consumer->names[consumer->topics_n++] = selection->topic;
+	return topic_selection_parse(topic, partitions, selection);
+}
+
+/* All records of a topic that was created meanwhile came after us, so it is read from its beginning. */
+static int wait_for_topics(struct consumer *s)
+{
+	bool has_topics;
+	int st = find_topics(s, &has_topics);
+
+	s->active_ms = now_ms();
+	while (st == CLI_OK && !has_topics && !ended && !has_idled(s)) {
+		if (s->range.start == AT_END)
+			s->range.start = AT_BEGINNING;
+		poll(NULL, 0, NO_TOPIC_MS);
+		st = find_topics(s, &has_topics);
+	}
+	return st;
+}
+
+int consume_records(struct kc *k, const struct consume_plan *plan, struct consume_end *ret)
+{
+	struct consumer *s = mem_alloc(sizeof *s);
+
+	s->k = k;
+	s->plan = plan;
+	s->group = plan->group;
+	s->left = plan->count;
+	s->range = (struct range){ AT_OFFSET, plan->start, .until_ms = -1 };
+	if (plan->start < 0)
+		s->range.start = plan->start == ROUTE_EARLIEST ? AT_BEGINNING : AT_END;
+	reader_init(&s->reader, k);
+	s->reader.only_committed = plan->only_committed;
+	s->reader.on_record = on_planned_record;
+	s->reader.ctx = s;
+	catch_signals();
+	int st = s->left != 0 ? wait_for_topics(s) : CLI_OK;
+
+	if (st == CLI_OK && s->topics_n > 0)
+		st = s->group ? run_in_group(s) : run(s);
+	*ret = (struct consume_end){ s->was_idle, ended };
+	reader_release(&s->reader);
+	mem_free(s->part);
+	mem_free(s);
 	return st;
 }
 
@@ -504,6 +651,7 @@ int cmd_consume(int argc, char **argv)
 	int st = CLI_USAGE;
 
 	s->c = &c;
+	s->group = cli_value(&c, "group", NULL);
 	s->left = cli_number(&c, "count", -1, 1, INT64_MAX);
 	if (read_range(&c, &s->range) && read_topics(s) && read_isolation(&c, &only_committed) &&
 	    (s->printer = printer_new(&c)) != NULL) {

@@ -79,6 +79,12 @@ struct member *member_new_exclusive(struct kc *k, const char *group)
 	return m;
 }
 
+void member_subscribe(struct member *m, const char *const *topics, int topics_n)
+{
+	m->topics = topics;
+	m->topics_n = topics_n;
+}
+
 /* ---- the coordinator ---- */
 
 /* *ret_code is the response's error, or that of a refused search for the coordinator, which no wait would end. */

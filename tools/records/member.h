@@ -15,6 +15,8 @@ struct member;
 struct member *member_new(struct kc *k, const char *group, const char *const *topics, int topics_n);
 /* A member without topics that is never in the group together with another one: member_join() waits for those. */
 struct member *member_new_exclusive(struct kc *k, const char *group);
+/* Replaces the topics, from the next member_join() on. */
+void member_subscribe(struct member *m, const char *const *topics, int topics_n);
 /* Waits for what the group gives this member. Returns the exit status; an error was printed. */
 int member_join(struct member *m);
 /* Whether it was given this partition. */

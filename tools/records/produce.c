@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/be.h"
-#include "record_input.h"
+#include "produce.h"
 #include "base/text_file.h"
 #include "tools/route.h"
 #include "wire/batch.h"
@@ -50,7 +50,9 @@ static const struct cli_option options[] = {
 
 struct producer {
 	struct kc *k;
-	const struct cli *c;
+	const struct cli *c;		/* of `moldau produce`; NULL with a plan */
+	const struct produce_plan *plan;	/* NULL without one */
+	bool takes_large_records;
 	const char *topic;
 	struct uuid topic_id;
 	int32_t parts;
@@ -197,7 +199,7 @@ static int refuse_line(struct producer *p, uint64_t line, const char *why, const
 
 static int too_long(struct producer *p, uint64_t line)
 {
-	return refuse_line(p, line, p->input.is_json ? "it is longer than 256 MiB" :
+	return refuse_line(p, line, p->takes_large_records ? "it is longer than 256 MiB" :
 						       "a line is longer than a batch can be (900 KiB)", NULL);
 }
 
@@ -231,15 +233,26 @@ static int send_alone(struct producer *p, int32_t part, const struct input_recor
 	return st;
 }
 
+static enum input_result parse_line(struct producer *p, struct str line, struct input_record *ret, const char **ret_why)
+{
+	if (p->plan) {
+		*ret_why = p->plan->parse(p->plan->ctx, line, ret);
+		return *ret_why ? INPUT_INVALID : INPUT_RECORD;
+	}
+	*ret_why = p->input.why;
+	return record_input_parse(&p->input, line, ret);
+}
+
 static int add(struct producer *p, const char *line, size_t len)
 {
 	struct input_record r;
 	struct timespec now;
-	enum input_result result = record_input_parse(&p->input, (struct str){ line, (int32_t)len }, &r);
+	const char *why;
+	enum input_result result = parse_line(p, (struct str){ line, (int32_t)len }, &r, &why);
 
 	p->aborted += result == INPUT_ABORTED;
 	if (result != INPUT_RECORD)
-		return result == INPUT_INVALID ? refuse_line(p, p->lines, p->input.why, NULL) : CLI_OK;
+		return result == INPUT_INVALID ? refuse_line(p, p->lines, why, NULL) : CLI_OK;
 	int32_t part = choose_partition(p, &r);
 
 	if (part >= p->parts)
@@ -254,7 +267,7 @@ static int add(struct producer *p, const char *line, size_t len)
 
 	if (st != CLI_OK || add_to_batch(p, part, &r))
 		return st;
-	return p->input.is_json ? send_alone(p, part, &r) : too_long(p, p->lines);
+	return p->takes_large_records ? send_alone(p, part, &r) : too_long(p, p->lines);
 }
 
 /* A number for this producer: what is sent again is then not there twice (KIP-98). A broker that was just started has
@@ -291,7 +304,7 @@ static int find_topic(struct producer *p)
 	if (m.topics[0].partitions_n <= 0)
 		return kc_fail(p->k, "cannot find the topic", E_BAD);
 	p->parts = m.topics[0].partitions_n;
-	p->partition = (int32_t)cli_number(p->c, "partition", -1, 0, p->parts - 1);
+	p->partition = p->c ? (int32_t)cli_number(p->c, "partition", -1, 0, p->parts - 1) : -1;
 	p->sequence = mem_alloc((size_t)p->parts * sizeof *p->sequence);
 	p->b = mem_alloc((size_t)p->parts * sizeof *p->b);
 	for (int32_t i = 0; i < p->parts; i++)
@@ -351,7 +364,7 @@ static int take_lines(struct producer *p, char *in, size_t *len, size_t fresh)
 	*len -= (size_t)(from - in);
 	if (from != in)
 		memmove(in, from, *len);
-	bool is_full = *len >= (p->input.is_json ? JSON_INPUT_BYTES : INPUT_BYTES);
+	bool is_full = *len >= (p->takes_large_records ? JSON_INPUT_BYTES : INPUT_BYTES);
 
 	return st == CLI_OK && is_full ? too_long(p, p->lines + 1) : st;
 }
@@ -368,6 +381,8 @@ static int send_input(struct producer *p)
 	while (st == CLI_OK && n != 0) {
 		if (poll(&more, 1, 0) == 0) {	/* who writes to us pauses: nothing is kept back */
 			st = flush_all(p);
+			if (st == CLI_OK && p->plan && p->plan->prompt)
+				(void)!write(STDOUT_FILENO, p->plan->prompt, strlen(p->plan->prompt));
 			if (st != CLI_OK || poll(&more, 1, -1) < 0)
 				continue;
 		}
@@ -393,19 +408,52 @@ static int send_input(struct producer *p)
 	return CLI_FAILED;
 }
 
-static int run(struct producer *p)
+static int send_to_topic(struct producer *p)
 {
-	int st = record_input_open_schemas(&p->input, p->k);
+	int st = find_topic(p);
 
-	if (st != CLI_OK)
-		return st;
-	st = find_topic(p);
 	if (st == CLI_OK)
 		st = introduce(p);
 	if (st == CLI_OK) {
 		catch_interrupts();
 		st = send_input(p);
 	}
+	for (int32_t i = 0; i < p->parts; i++)
+		batch_builder_release(&p->b[i]);
+	mem_free(p->b);
+	mem_free(p->sequence);
+	return st;
+}
+
+/* The parent process is to see that a signal ended us. */
+static void raise_interrupt(int st)
+{
+	if (!interrupted || st != CLI_OK)
+		return;
+	fflush(stdout);
+	raise(interrupted);
+}
+
+int produce_lines(struct kc *k, const struct produce_plan *plan)
+{
+	struct producer p = {
+		.k = k, .plan = plan, .takes_large_records = true, .topic = plan->topic, .id = -1, .acks = plan->acks,
+		.codec = plan->codec, .port = codec_new(&CODEC_LIMITS), .batch_max = plan->batch_records,
+	};
+	int st = send_to_topic(&p);
+
+	codec_free(p.port);
+	raise_interrupt(st);
+	return st;
+}
+
+static int run(struct producer *p)
+{
+	int st = record_input_open_schemas(&p->input, p->k);
+
+	if (st != CLI_OK)
+		return st;
+	st = send_to_topic(p);
 	if (cli_json(p->c))
 		printf("{\"sent\":%llu,\"batches\":%llu}\n", (unsigned long long)p->sent,
 		       (unsigned long long)p->batches);
@@ -415,10 +463,6 @@ static int run(struct producer *p)
 	record_input_report(&p->input);
 	if (p->aborted > 0)
 		fprintf(stderr, "left out %llu of aborted transactions\n", (unsigned long long)p->aborted);
-	for (int32_t i = 0; i < p->parts; i++)
-		batch_builder_release(&p->b[i]);
-	mem_free(p->b);
-	mem_free(p->sequence);
 	return st;
 }
 
@@ -453,6 +497,7 @@ int cmd_produce(int argc, char **argv)
 	p->id = -1;
 	p->port = codec_new(&CODEC_LIMITS);
 	bool is_valid = record_input_init(&p->input, &c);
+	p->takes_large_records = p->input.is_json;
 	p->k = is_valid ? kc_open(&c) : NULL;
 	int st = p->k ? run(p) : is_valid ? CLI_UNREACHABLE : CLI_USAGE;
 	record_input_release(&p->input);
@@ -460,9 +505,6 @@ int cmd_produce(int argc, char **argv)
 		kc_close(p->k);
 	codec_free(p->port);
 	mem_free(p);
-	if (interrupted && st == CLI_OK) {	/* ended as by the signal, for who started us */
-		fflush(stdout);
-		raise(interrupted);
-	}
+	raise_interrupt(st);
 	return st;
 }

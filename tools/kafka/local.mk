@@ -1,0 +1,22 @@
+# Kafka's command line tools, which are other names of the moldau command.
+moldau_SOURCES += %D%/arguments.c %D%/arguments.h %D%/connection.c %D%/connection.h %D%/console_consumer.c \
+	%D%/console_producer.c %D%/dispatch.c %D%/dispatch.h %D%/errors.c %D%/errors.h %D%/formatter.c %D%/formatter.h \
+	%D%/health_checks.c %D%/line_reader.c %D%/line_reader.h %D%/tools.def %D%/topic_list.c %D%/topic_list.h \
+	%D%/topics.c %D%/topics.h %D%/topics_describe.c
+moldau_SOURCES += tools/admin/topic_requests.c tools/admin/topic_requests.h tools/records/consume.h \
+	tools/records/produce.h
+dist_man_MANS += man/moldau-kafka-tools.1
+
+# They are installed outside PATH, so that they do not hide those of a Kafka on the same machine.
+kafkatoolsdir = $(prefix)/lib/moldau/kafka-tools
+KAFKA_TOOLS = $(shell $(AWK) -F '"' '/^KAFKA_TOOL/ { print $$2, $$2 ".sh" }' $(srcdir)/%D%/tools.def)
+install-kafka-tools:
+	$(MKDIR_P) "$(DESTDIR)$(kafkatoolsdir)"
+	for name in $(KAFKA_TOOLS); do \
+		ln -sfnr "$(DESTDIR)$(bindir)/moldau" "$(DESTDIR)$(kafkatoolsdir)/$$name" || exit; \
+	done
+uninstall-kafka-tools:
+	rm -f $(KAFKA_TOOLS:%="$(DESTDIR)$(kafkatoolsdir)/%")
+install-exec-hook: install-kafka-tools
+uninstall-hook: uninstall-kafka-tools
+.PHONY: install-kafka-tools uninstall-kafka-tools
