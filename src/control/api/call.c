@@ -243,6 +243,18 @@ json_t *call_build_page(const char *member, json_t *items, const char *token_mem
 	return page;
 }
 
+const char *call_page_start(const struct call *call)
+{
+	const char *token = call_query(call, "nextToken");
+
+	return token && strncmp(token, TOKEN_PREFIX, strlen(TOKEN_PREFIX)) == 0 ? token + strlen(TOKEN_PREFIX) : "";
+}
+
+bool call_page_is_full(const json_t *items)
+{
+	return json_object_size(items) > PAGE_ITEMS_MAX;
+}
+
 void call_respond_with_page(struct call *call, const char *member, json_t *items)
 {
 	const char *max_results = call_query(call, "maxResults"), *token = call_query(call, "nextToken");

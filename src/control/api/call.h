@@ -93,6 +93,9 @@ void call_add_item(const struct call *call, json_t *items, const char *name, con
  * whose keys give the order. A token is the key of the last item, so paging is stable while the list changes.
  */
 void call_respond_with_page(struct call *call, const char *member, json_t *items);
+/* For long lists that are sorted already: `items` needs only the keys after this one, until it is full. */
+const char *call_page_start(const struct call *call);
+bool call_page_is_full(const json_t *items);
 /* The same page as a new object, for other services. token is "" for the first. NULL: it is not from such a page. */
 json_t *call_build_page(const char *member, json_t *items, const char *token_member, const char *token, size_t limit);
 

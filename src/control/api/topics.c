@@ -8,6 +8,7 @@
 #include "auth/encoding.h"
 #include "base/conf.h"
 #include "base/mem.h"
+#include "base/search.h"
 #include "control/api/aws/strict.h"
 #include "control/api/permissions.h"
 #include "control/api/routes.h"
@@ -114,8 +115,10 @@ void handle_list_topics(struct call *call)
 	if (!meta)
 		return;
 	json_t *items = json_object();
+	const char *start = call_page_start(call);
+	uint32_t first = lower_bound(i, meta->topics_n, strcmp(meta->topics[i]->name, start) <= 0);
 
-	for (uint32_t i = 0; i < meta->topics_n; i++) {
+	for (uint32_t i = first; i < meta->topics_n && !call_page_is_full(items); i++) {
 		const struct meta_topic *t = meta->topics[i];
 		int out_of_sync = 0;
 
@@ -197,8 +200,10 @@ void handle_describe_topic_partitions(struct call *call)
 		return;
 	json_t *items = json_object();
 
-	for (int32_t p = 0; p < t->parts_n; p++) {
+	for (int32_t p = 0; p < t->parts_n && !call_page_is_full(items); p++) {
 		snprintf(key, sizeof key, "%010d", p);
+		if (strcmp(key, call_page_start(call)) <= 0)
+			continue;
 		json_object_set_new(items, key, json_pack("{s:i, s:i, s:o, s:o}", "partition", (int)p,
 							  "leader", (int)t->parts[p].leader,
 							  "replicas", render_ids(&t->parts[p].replicas),

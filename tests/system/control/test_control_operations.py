@@ -5,6 +5,7 @@ import json
 import signal
 
 import pytest
+from confluent_kafka.admin import AdminClient, NewTopic
 
 from harness.cluster import wait_for
 from harness.control.load import PARTITIONS, Load
@@ -12,6 +13,7 @@ from harness.control.operations import begin, configure, finish, refused, restar
 from harness.control_plane import ControlPlane, refusal
 from harness.isolated import isolated
 from harness.msk_model import IS_CURRENT, validate_responses
+from harness.timing import scaled
 
 BAD = (400, "BadRequestException")
 
@@ -180,3 +182,21 @@ def test_topics_and_the_cluster_policy():
         assert msk.get_cluster_policy(ClusterArn=cluster.arn)["Policy"] == policy
         msk.delete_cluster_policy(ClusterArn=cluster.arn)
         assert refusal(msk.get_cluster_policy, ClusterArn=cluster.arn)[0] == 404
+
+
+def test_topics_and_partitions_are_listed_in_pages():
+    with ControlPlane() as plane:
+        cluster = plane.create("demo")
+        names = [f"t{i:03}" for i in range(205)]
+        admin = AdminClient({"bootstrap.servers": cluster.bootstrap()})
+        created = admin.create_topics([NewTopic(name, 205 if name == "t000" else 1, 1) for name in names])
+        for future in created.values():
+            future.result(scaled(60))
+
+        def list_all(call, member, key, **parameters):
+            pages = plane.msk.get_paginator(call).paginate(ClusterArn=cluster.arn, **parameters)
+            return [item[key] for page in pages for item in page[member]]
+
+        wait_for("all topics", lambda: list_all("list_topics", "Topics", "TopicName") == names)
+        assert list_all("list_topics", "Topics", "TopicName", TopicNameFilter="t1", MaxResults=7) == names[100:200]
+        assert list_all("describe_topic_partitions", "Partitions", "Partition", TopicName="t000") == list(range(205))
