@@ -7,6 +7,8 @@
 #include "base/vector.h"
 #include "wire/mp.h"
 
+#define CHANGES_BYTES_MAX (1u << 20)
+
 struct auth_node {
 	int64_t created;
 	int32_t version, path_len, value_len;
@@ -65,12 +67,37 @@ static int check_value(struct str path, struct bytes value)
 	return valid ? OK : E_BAD;
 }
 
+static void record_change(struct auth_cache *m, struct auth_origin origin, const struct auth_node *old,
+			  struct bytes value)
+{
+	if (!m->has_snapshot)
+		return;
+	mp_put_array(&m->changes, 5);
+	mp_put_str(&m->changes, origin.path);
+	mp_put_int(&m->changes, origin.version);
+	mp_put_int(&m->changes, origin.created);
+	mp_put_bytes(&m->changes, old ? (struct bytes){ (const uint8_t *)old->data + old->path_len, old->value_len } :
+					BYTES_NULL);
+	mp_put_bytes(&m->changes, value);
+	m->has_snapshot = !m->changes.bad && ++m->changes_n <= AUTH_CHANGES_MAX;
+}
+
+void auth_cache_begin_changes(struct auth_cache *m)
+{
+	buf_release(&m->changes);
+	buf_init(&m->changes, CHANGES_BYTES_MAX);
+	m->changes_n = 0;
+	m->has_snapshot = true;
+}
+
 int auth_cache_apply(struct auth_cache *m, struct auth_origin origin, struct bytes value)
 {
 	struct str path = origin.path;
 	uint32_t at = find_position(m, path);
+	bool exists = at < m->n && str_eq(node_path(m->nodes[at]), path);
 
-	if (at < m->n && str_eq(node_path(m->nodes[at]), path)) {
+	record_change(m, origin, exists ? m->nodes[at] : NULL, value);
+	if (exists) {
 		mem_free(m->nodes[at]);
 		memmove(m->nodes + at, m->nodes + at + 1, (--m->n - at) * sizeof(struct auth_node *));
 	}
@@ -108,5 +135,6 @@ void auth_cache_release(struct auth_cache *m)
 	for (uint32_t i = 0; i < m->n; i++)
 		mem_free(m->nodes[i]);
 	mem_free(m->nodes);
+	buf_release(&m->changes);
 	*m = (struct auth_cache){ 0 };
 }

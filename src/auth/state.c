@@ -1,12 +1,14 @@
 /* state.c - see state.h. */
 #include "auth/state.h"
 
+#include <stddef.h>
 #include <stdlib.h>
 
 #include "auth/reader_key.h"
 #include "base/mem.h"
 #include "base/search.h"
 #include "base/strings.h"
+#include "base/vector.h"
 #include "wire/mp.h"
 
 typedef int compare_fn(const void *a, const void *b);
@@ -94,16 +96,60 @@ uint32_t auth_seek_acl(const struct auth_state *s, const struct acl *key)
 	return find_position(key, s->acls, s->acls_n, sizeof *s->acls, auth_compare_acls);
 }
 
-/* The capacity is the next power of two, so it need not be stored. */
-static void *append(void *v, uint32_t *n, const void *record, size_t size)
+enum edit { APPEND, INSERT, REMOVE };
+
+struct record_kind {
+	size_t size, path_offset;
+	compare_fn *compare;
+};
+
+#define RECORD_KIND(type, compare) ((struct record_kind){ sizeof(type), offsetof(type, origin.path), compare })
+
+static struct str path_of(const void *record, struct record_kind kind)
 {
+	return *(const struct str *)((const char *)record + kind.path_offset);
+}
+
+/* Returns the array. Its capacity is at least the next power of two, so it need not be stored. */
+static void *edit_records(void *records, uint32_t *n, const void *record, struct record_kind kind, enum edit edit)
+{
+	uint32_t at = edit == APPEND ? *n : find_position(record, records, *n, kind.size, kind.compare);
+	char *v = records;
+
+	if (edit == REMOVE) {
+		/* Two nodes can have the same record. */
+		while (at < *n && !str_eq(path_of(v + at * kind.size, kind), path_of(record, kind)))
+			at++;
+		if (at < *n)
+			memmove(v + at * kind.size, v + (at + 1) * kind.size, (--*n - at) * kind.size);
+		return v;
+	}
 	if ((*n & (*n - 1)) == 0)
-		v = mem_resize(v, (*n ? (size_t)*n * 2 : 1) * size);
-	memcpy((char *)v + (*n)++ * size, record, size);
+		v = mem_resize(v, (*n ? (size_t)*n * 2 : 1) * kind.size);
+	memmove(v + (at + 1) * kind.size, v + at * kind.size, ((*n)++ - at) * kind.size);
+	memcpy(v + at * kind.size, record, kind.size);
 	return v;
 }
 
-static void add_node(struct auth_state *s, struct auth_origin origin, struct bytes value)
+static void edit_single_node(struct auth_state *s, struct auth_origin origin, struct bytes value, bool exists)
+{
+	for (enum auth_directory d = 0; d < AUTH_DIRECTORY_N; d++)
+		if (str_eq(origin.path, auth_directory_path(d)))
+			s->directory_versions[d] = exists ? origin.version : -1;
+	if (str_is(origin.path, AUTH_BROKER_KEY_PATH)) {
+		s->broker_key = BYTES_NULL;
+		if (exists)
+			(void)auth_decode_broker_key(value, &s->broker_key);
+	} else if (str_is(origin.path, AUTH_CLUSTER_TAGS_PATH)) {
+		s->cluster_tags = (struct bytes){ NULL, 0 };
+		if (exists)
+			(void)auth_decode_blob(value, &s->cluster_tags);
+	} else if (str_is(origin.path, AUTH_AUDIT_PATH)) {
+		s->collects_audit_events = exists;
+	}
+}
+
+static void edit_node(struct auth_state *s, struct auth_origin origin, struct bytes value, enum edit edit)
 {
 	struct str path = origin.path;
 	struct acl acl;
@@ -111,35 +157,56 @@ static void add_node(struct auth_state *s, struct auth_origin origin, struct byt
 	struct auth_quota quota;
 	struct access_key key;
 
-	for (enum auth_directory d = 0; d < AUTH_DIRECTORY_N; d++)
-		if (str_eq(path, auth_directory_path(d)))
-			s->directory_versions[d] = origin.version;
-	if (str_is(path, AUTH_BROKER_KEY_PATH)) {
-		(void)auth_decode_broker_key(value, &s->broker_key);
-	} else if (str_has_prefix(path, STR("/acls/")) && auth_decode_acl(value, &acl)) {
+	if (str_has_prefix(path, STR("/acls/")) && auth_decode_acl(value, &acl)) {
 		acl.origin = origin;
-		s->acls = append(s->acls, &s->acls_n, &acl, sizeof acl);
+		s->acls = edit_records(s->acls, &s->acls_n, &acl, RECORD_KIND(struct acl, auth_compare_acls), edit);
 		if (acl.pattern == ACL_PREFIXED)
 			s->prefix_lengths[acl.name.len / 64] |= UINT64_C(1) << acl.name.len % 64;
 	} else if (str_has_prefix(path, STR("/users/")) && auth_decode_user(value, &user)) {
 		user.origin = origin;
-		for (int i = 0; i < 2; i++)
-			decoy_note_shape(&s->decoys[i], &user.credentials[i]);
-		s->users = append(s->users, &s->users_n, &user, sizeof user);
+		s->users = edit_records(s->users, &s->users_n, &user, RECORD_KIND(struct auth_user, compare_names), edit);
 	} else if (str_has_prefix(path, STR("/quotas/")) && auth_decode_quota(value, &quota)) {
 		quota.origin = origin;
-		s->quotas = append(s->quotas, &s->quotas_n, &quota, sizeof quota);
-	} else if (str_is(path, AUTH_CLUSTER_TAGS_PATH)) {
-		(void)auth_decode_blob(value, &s->cluster_tags);
-	} else if (str_is(path, AUTH_AUDIT_PATH)) {
-		s->collects_audit_events = true;
+		s->quotas = edit_records(s->quotas, &s->quotas_n, &quota,
+					 RECORD_KIND(struct auth_quota, auth_compare_quotas), edit);
 	} else if (str_has_prefix(path, STR(AUTH_KEY_PREFIX)) ? auth_decode_access_key(value, &key) :
 		   str_has_prefix(path, STR(AUTH_SIGNER_PREFIX)) && auth_decode_signer(value, &key)) {
 		key.origin = origin;
-		s->keys = append(s->keys, &s->keys_n, &key, sizeof key);
+		s->keys = edit_records(s->keys, &s->keys_n, &key, RECORD_KIND(struct access_key, compare_keys), edit);
 	} else if (str_skip_prefix(&path, READER_DIRECTORY) && reader_is_user(path)) {
-		s->readers = append(s->readers, &s->readers_n, &path, sizeof path);
+		s->readers = edit_records(s->readers, &s->readers_n, &path,
+					  (struct record_kind){ sizeof path, 0, compare_names }, edit);
+	} else {
+		edit_single_node(s, origin, value, edit != REMOVE);
 	}
+}
+
+static void note_decoy_shapes(struct auth_state *s)
+{
+	memset(s->decoys, 0, sizeof s->decoys);
+	for (uint32_t u = 0; u < s->users_n; u++)
+		for (int i = 0; i < 2; i++)
+			decoy_note_shape(&s->decoys[i], &s->users[u].credentials[i]);
+}
+
+/* Of an array with so many elements, which begins with these three. */
+static struct auth_origin read_origin(struct mp_reader *r, uint32_t elements)
+{
+	struct auth_origin origin;
+
+	r->bad |= mp_array(r) != elements;
+	origin.path = mp_str(r);
+	origin.version = (int32_t)mp_int(r);
+	origin.created = mp_int(r);
+	return origin;
+}
+
+static struct mp_reader open_copy(struct auth_state *s, struct bytes data)
+{
+	char *copy = mem_strdup((const char *)data.p, (size_t)data.len);
+
+	vector_append(s->copies, s->copies_n, copy);
+	return mp_of(copy, (size_t)data.len);
 }
 
 static void sort(void *v, uint32_t n, size_t size, compare_fn *compare)
@@ -154,23 +221,17 @@ struct auth_state *auth_state_load(struct bytes snapshot)
 		return NULL;
 	struct auth_state *s = mem_alloc(sizeof *s);
 
-	s->snapshot = (uint8_t *)mem_strdup((const char *)snapshot.p, (size_t)snapshot.len);
 	s->broker_key = BYTES_NULL;
 	for (int d = 0; d < AUTH_DIRECTORY_N; d++)
 		s->directory_versions[d] = -1;
-	struct mp_reader r = mp_of(s->snapshot, (size_t)snapshot.len);
+	struct mp_reader r = open_copy(s, snapshot);
 
 	for (uint32_t n = mp_array(&r); n > 0 && mp_ok(&r); n--) {
-		struct auth_origin origin;
-
-		r.bad |= mp_array(&r) != 4;
-		origin.path = mp_str(&r);
-		origin.version = (int32_t)mp_int(&r);
-		origin.created = mp_int(&r);
+		struct auth_origin origin = read_origin(&r, 4);
 		struct bytes value = mp_bin(&r);
 
 		if (mp_ok(&r))
-			add_node(s, origin, value);
+			edit_node(s, origin, value, APPEND);
 	}
 	if (!mp_end(&r)) {
 		auth_state_free(s);
@@ -181,7 +242,32 @@ struct auth_state *auth_state_load(struct bytes snapshot)
 	sort(s->quotas, s->quotas_n, sizeof *s->quotas, auth_compare_quotas);
 	sort(s->keys, s->keys_n, sizeof *s->keys, compare_keys);
 	sort(s->readers, s->readers_n, sizeof *s->readers, compare_names);
+	note_decoy_shapes(s);
 	return s;
+}
+
+bool auth_state_update(struct auth_state *s, struct bytes changes)
+{
+	bool has_new_users = false;
+
+	if (changes.len <= s->changes_bytes)
+		return true;
+	struct mp_reader r = open_copy(s, (struct bytes){ changes.p + s->changes_bytes, changes.len - s->changes_bytes });
+
+	s->changes_bytes = changes.len;
+	while (mp_ok(&r) && !mp_end(&r)) {
+		struct auth_origin origin = read_origin(&r, 5);
+		struct bytes before = mp_bin(&r), after = mp_bin(&r);
+
+		if (mp_ok(&r) && before.len >= 0)
+			edit_node(s, origin, before, REMOVE);
+		if (mp_ok(&r) && after.len >= 0)
+			edit_node(s, origin, after, INSERT);
+		has_new_users |= str_has_prefix(origin.path, STR("/users/"));
+	}
+	if (has_new_users)
+		note_decoy_shapes(s);
+	return mp_ok(&r);
 }
 
 void auth_state_free(struct auth_state *s)
@@ -193,6 +279,8 @@ void auth_state_free(struct auth_state *s)
 	mem_free(s->quotas);
 	mem_free(s->keys);
 	mem_free(s->readers);
-	mem_free(s->snapshot);
+	while (s->copies_n > 0)
+		mem_free(s->copies[--s->copies_n]);
+	mem_free((void *)s->copies);
 	mem_free(s);
 }

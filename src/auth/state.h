@@ -1,4 +1,4 @@
-/* state.h - the users, ACLs, quotas and keys of a cluster at one moment: immutable, and sorted for look-up. */
+/* state.h - the users, ACLs, quotas and keys of a cluster at one moment, sorted for look-up. */
 #ifndef AUTH_STATE_H
 #define AUTH_STATE_H
 
@@ -6,6 +6,7 @@
 
 #include "auth/sasl/decoy.h"
 #include "auth/records.h"
+#include "base/err.h"
 
 struct auth_state {
 	struct acl *acls;		/* by resource type, pattern type, name, principal; then the rest */
@@ -18,13 +19,20 @@ struct auth_state {
 	struct bytes cluster_tags;	/* as attributes of policy.h */
 	bool collects_audit_events;	/* a control plane does */
 	int32_t directory_versions[AUTH_DIRECTORY_N];	/* -1: the directory does not exist */
-	uint64_t prefix_lengths[AUTH_NAME_MAX / 64 + 1];	/* bit n: a prefixed ACL has a name of n bytes */
+	uint64_t prefix_lengths[AUTH_NAME_MAX / 64 + 1];	/* bit n: a prefixed ACL may have a name of n bytes */
 	struct decoy_shapes decoys[2];	/* by SCRAM mechanism - 1 */
-	uint8_t *snapshot;		/* what the records point into */
+	char **copies;			/* of the snapshot and its changes: what the records point into */
+	uint32_t copies_n;
+	int32_t changes_bytes;		/* that were applied */
 };
 
 /* Loads a snapshot of cache.h, which it copies. Malformed nodes are left out. NULL: this is no snapshot. */
 struct auth_state *auth_state_load(struct bytes snapshot);
+/*
+ * Takes all changes since that snapshot, and applies those that it has not seen. Pointers to records become invalid.
+ * False: they are malformed.
+ */
+bool auth_state_update(struct auth_state *s, struct bytes changes) MUST_CHECK;
 void auth_state_free(struct auth_state *s);
 
 /* NULL: there is none. */

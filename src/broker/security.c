@@ -3,6 +3,8 @@
 
 #include <stdatomic.h>
 
+#include "base/assert.h"
+#include "base/be.h"
 #include "base/mem.h"
 #include "base/strings.h"
 #include "base/text.h"
@@ -10,6 +12,9 @@
 
 #define PATH_BYTES 600
 #define SNAPSHOT_MAX ((size_t)1 << 30)
+#define SNAPSHOT_FILE "/security"
+#define CHANGES_FILE "/security-changes"
+#define ID_BYTES 8
 
 static void make_path(const struct role_env *env, const char *name, char *ret)
 {
@@ -19,7 +24,7 @@ static void make_path(const struct role_env *env, const char *name, char *ret)
 	text_add(&t, name);
 }
 
-static bool load_state(struct security *s, struct bytes snapshot, uint64_t generation)
+static bool load_snapshot(struct security *s, uint64_t id, struct bytes snapshot)
 {
 	struct auth_state *state = auth_state_load(snapshot);
 
@@ -27,7 +32,7 @@ static bool load_state(struct security *s, struct bytes snapshot, uint64_t gener
 		return false;
 	auth_state_free(s->state);
 	s->authorizer.state = s->state = state;
-	s->generation = generation;
+	s->snapshot_id = id;
 	return true;
 }
 
@@ -39,44 +44,113 @@ void security_init(struct security *s)
 		.acls = s->settings.acls, .allow_if_no_acl = s->settings.allow_if_no_acl,
 		.cluster_arn = s->settings.cluster_arn,
 	};
-	load_state(s, (struct bytes){ empty, sizeof empty }, 0);
+	load_snapshot(s, 0, (struct bytes){ empty, sizeof empty });
+}
+
+/* Both files begin with the id of a snapshot. */
+struct published {
+	const void *mapping;
+	size_t bytes;
+	uint64_t snapshot_id;
+	struct bytes contents;
+};
+
+static bool map_file(struct role_env *env, const char *name, struct published *ret)
+{
+	struct shm *shm = env->security->shm;
+	char path[PATH_BYTES];
+
+	make_path(env, name, path);
+	if (shm->calls->map_ro(shm, path, &ret->mapping, &ret->bytes) != OK)
+		return false;
+	if (ret->bytes < ID_BYTES || ret->bytes > SNAPSHOT_MAX) {
+		shm->calls->unmap(shm, ret->mapping, ret->bytes);
+		return false;
+	}
+	ret->snapshot_id = be64_get(ret->mapping);
+	ret->contents = (struct bytes){ (const uint8_t *)ret->mapping + ID_BYTES, (int32_t)(ret->bytes - ID_BYTES) };
+	return true;
+}
+
+static bool read_snapshot(struct role_env *env)
+{
+	struct security *s = env->security;
+	struct published file;
+
+	if (!map_file(env, SNAPSHOT_FILE, &file))
+		return false;
+	bool is_loaded = load_snapshot(s, file.snapshot_id, file.contents);
+
+	s->shm->calls->unmap(s->shm, file.mapping, file.bytes);
+	return is_loaded;
 }
 
 bool security_refresh(struct role_env *env)
 {
 	struct security *s = env->security;
 	uint64_t generation = atomic_load_explicit(bell_word(env->bells, BELL_SECURITY_GEN), memory_order_acquire);
-	char path[PATH_BYTES];
-	const void *snapshot;
-	size_t bytes;
+	struct published changes;
 
-	if (generation == s->generation)
+	if (generation == s->generation || !map_file(env, CHANGES_FILE, &changes))
 		return false;
-	make_path(env, "/security", path);
-	if (s->shm->calls->map_ro(s->shm, path, &snapshot, &bytes) != OK)
-		return false;
-	bool loaded = bytes <= SNAPSHOT_MAX && load_state(s, (struct bytes){ snapshot, (int32_t)bytes }, generation);
+	bool is_loaded = changes.snapshot_id == s->snapshot_id || read_snapshot(env);
 
-	s->shm->calls->unmap(s->shm, snapshot, bytes);
-	return loaded;
+	/* A snapshot is written before its changes. So one with another id is a later one, and includes these. */
+	if (is_loaded && changes.snapshot_id == s->snapshot_id)
+		must(auth_state_update(s->state, changes.contents));
+	s->shm->calls->unmap(s->shm, changes.mapping, changes.bytes);
+	if (is_loaded)
+		s->generation = generation;
+	return is_loaded;
 }
 
-int security_publish(struct role_env *env, const struct auth_cache *cache)
+static int write_file(struct role_env *env, const char *name, const struct buf *file)
+{
+	struct shm *shm = env->security->shm;
+	char path[PATH_BYTES];
+
+	make_path(env, name, path);
+	return file->bad ? E_LIMIT : shm->calls->write(shm, path, file->p, file->len);
+}
+
+static int publish_snapshot(struct role_env *env, struct auth_cache *cache)
 {
 	struct security *s = env->security;
-	char path[PATH_BYTES];
-	struct buf snapshot;
+	struct buf file;
+	uint64_t id;
 
-	buf_init(&snapshot, SNAPSHOT_MAX);
-	auth_cache_encode(cache, &snapshot);
-	make_path(env, "/security", path);
-	int err = snapshot.bad ? E_LIMIT : s->shm->calls->write(s->shm, path, snapshot.p, snapshot.len);
+	s->crypto->random(&id, sizeof id);
+	buf_init(&file, SNAPSHOT_MAX);
+	buf_be64(&file, id);
+	auth_cache_encode(cache, &file);
+	int err = write_file(env, SNAPSHOT_FILE, &file);
 
-	if (err == OK)
-		load_state(s, bytes_of_buf(&snapshot),
-			   atomic_fetch_add(bell_word(env->bells, BELL_SECURITY_GEN), 1) + 1);
-	buf_release(&snapshot);
+	if (err == OK) {
+		must(load_snapshot(s, id, (struct bytes){ file.p + ID_BYTES, (int32_t)(file.len - ID_BYTES) }));
+		auth_cache_begin_changes(cache);
+	}
+	buf_release(&file);
 	return err;
+}
+
+int security_publish(struct role_env *env, struct auth_cache *cache)
+{
+	struct security *s = env->security;
+	int err = cache->has_snapshot ? OK : publish_snapshot(env, cache);
+	struct buf file;
+
+	if (err != OK)
+		return err;
+	buf_init(&file, SNAPSHOT_MAX);
+	buf_be64(&file, s->snapshot_id);
+	buf_put(&file, cache->changes.p, cache->changes.len);
+	err = write_file(env, CHANGES_FILE, &file);
+	buf_release(&file);
+	if (err != OK)
+		return err;
+	must(auth_state_update(s->state, bytes_of_buf(&cache->changes)));
+	s->generation = atomic_fetch_add(bell_word(env->bells, BELL_SECURITY_GEN), 1) + 1;
+	return OK;
 }
 
 void security_encode_identity(const struct identity *who, struct buf *out)

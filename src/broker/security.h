@@ -2,8 +2,9 @@
  * security.h - what a process of the broker knows about security: its settings, its TLS contexts, and the cluster's
  * users, ACLs, quotas and keys.
  *
- * The agent publishes the latter as the file `security` in the run directory and then increments BELL_SECURITY_GEN.
- * It does so before it publishes the cluster image of the same changes. Other processes load their own copy.
+ * The agent publishes the latter in the run directory, as a snapshot and the changes since (auth/cache.h), and then
+ * increments BELL_SECURITY_GEN. It does so before it publishes the cluster image of the same changes. Other processes
+ * keep their own copy.
  *
  * env->security is NULL in the simulator and in unit tests, where every client may do everything.
  */
@@ -38,9 +39,10 @@ struct security {
 	struct net_tls *(*open_tls)(const struct tls_settings *settings, char *why, size_t cap);
 	void (*close_tls)(struct net_tls *tls);
 
-	struct auth_state *state;	/* never NULL; replaced by security_refresh() and security_publish() */
+	struct auth_state *state;	/* never NULL; changed by security_refresh() and security_publish() */
 	struct authorizer authorizer;
 	uint64_t generation;		/* of the state; 0: nothing was loaded yet, and it is empty */
+	uint64_t snapshot_id;		/* from which the state was loaded */
 	char broker_name[16];		/* for inter_broker.c: the node id as text ... */
 	uint64_t next_login_log_us;	/* ... and when a failed login may be logged again */
 	struct quota_table *quotas;	/* NULL until a quota is first used */
@@ -53,7 +55,7 @@ void security_init(struct security *s);
 /* Loads the newest published state, if it is not the current one; true if it did. */
 bool security_refresh(struct role_env *env);
 /* For the agent: publishes its cache, and makes it the current state. */
-int security_publish(struct role_env *env, const struct auth_cache *cache) MUST_CHECK;
+int security_publish(struct role_env *env, struct auth_cache *cache) MUST_CHECK;
 /* The identity that goes with a forwarded request. */
 void security_encode_identity(const struct identity *who, struct buf *out);
 /* The identity in the peer text of a forwarded request (forward.h); empty: it has none. */

@@ -123,6 +123,10 @@ static void fuzz_node(struct str input, struct buf *out)
 	must(state && (err == OK || state->acls_n + state->users_n + state->quotas_n + state->keys_n == 0));
 	if (input.len > 0)
 		evaluate_policy(bytes_of_str(input));
+	auth_cache_begin_changes(&cache);
+	must(auth_cache_apply(&cache, (struct auth_origin){ .path = path }, BYTES_NULL) == OK);
+	must(auth_state_update(state, bytes_of_buf(&cache.changes)));
+	must(!cache.has_snapshot || state->acls_n + state->users_n + state->quotas_n + state->keys_n == 0);
 	auth_state_free(state);
 	auth_cache_release(&cache);
 }

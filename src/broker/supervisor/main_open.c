@@ -323,7 +323,7 @@ void keeper_leave(struct keeper *k)
 {
 	static const char *const files[] = { "table", "table.id", "pages", "agent.sock", "agent.session", "agent.zxid",
 					     "agent.storage", "settings", "settings.new", "pages.new", "security",
-					     "quotas", "audit", "tier.sock", "mirror.sock",
+					     "security-changes", "quotas", "audit", "tier.sock", "mirror.sock",
 					     "groups-0.sock", "agent.position", "lock" };
 	char path[600];
 

@@ -270,6 +270,61 @@ static bool model_allows(const struct auth_state *s, int operation, const char *
 	return allowed || (!any && allow_if_no_acl);
 }
 
+/* As a broker's process does. The changes must give the same state as a new snapshot. */
+static struct auth_state *follow(struct auth_cache *cache, struct auth_state *state)
+{
+	struct auth_state *loaded = load(cache);
+
+	if (!cache->has_snapshot) {
+		auth_cache_begin_changes(cache);
+		auth_state_free(state);
+		return loaded;
+	}
+	cr_assert(auth_state_update(state, bytes_of_buf(&cache->changes)));
+	cr_assert(state->acls_n == loaded->acls_n && state->users_n == loaded->users_n);
+	cr_assert_eq(state->quotas_n, loaded->quotas_n);
+	cr_assert_arr_eq(state->directory_versions, loaded->directory_versions, sizeof state->directory_versions);
+	cr_assert_arr_eq(state->decoys, loaded->decoys, sizeof state->decoys);
+	for (uint32_t i = 0; i < state->acls_n; i++)
+		cr_assert_eq(auth_compare_acls(&state->acls[i], &loaded->acls[i]), 0);
+	for (uint32_t i = 0; i < state->users_n; i++) {
+		cr_assert(str_eq(state->users[i].name, loaded->users[i].name));
+		cr_assert_eq(state->users[i].credentials[0].iterations, loaded->users[i].credentials[0].iterations);
+	}
+	auth_state_free(loaded);
+	return state;
+}
+
+Test(auth_state, users_follow_their_changes_across_snapshots)
+{
+	struct auth_cache cache = { 0 };
+	struct auth_state *state = NULL;
+	struct rng rng;
+
+	rng_init(&rng, 1);
+	for (int step = 0; step < 3 * AUTH_CHANGES_MAX; step++) {
+		char name[] = { (char)('a' + rng_below(&rng, 20)), 0 }, path[AUTH_PATH_MAX];
+		struct auth_user user = { .name = str_of(name) };
+		bool is_deleted = rng_below(&rng, 3) == 0;
+		struct buf value;
+
+		user.credentials[0].iterations = SCRAM_ITERATIONS_MIN + (int32_t)rng_below(&rng, 30);
+		user.credentials[0].salt = bytes_of_str(STR("salt"));
+		buf_init(&value, ROOM);
+		auth_encode_user(crypto_os(), &user, &value, path);
+		cr_assert_eq(auth_cache_apply(&cache, (struct auth_origin){ .path = str_of(path) },
+					      is_deleted ? BYTES_NULL : bytes_of_buf(&value)),
+			     OK);
+		buf_release(&value);
+		if (rng_below(&rng, 3) == 0)
+			continue;
+		state = follow(&cache, state);
+		cr_assert_eq(auth_find_user(state, user.name) == NULL, is_deleted);
+	}
+	auth_state_free(state);
+	auth_cache_release(&cache);
+}
+
 /* Runs a request, applies its batch as the quorum would, and returns the new state. */
 static struct auth_state *commit(struct auth_cache *cache, struct auth_state *state, int16_t key, const void *request)
 {
@@ -290,8 +345,7 @@ static struct auth_state *commit(struct auth_cache *cache, struct auth_state *st
 		cr_assert_eq(cache->n, before + (w->kind == ADMIN_CREATE) - (w->kind == ADMIN_DELETE));
 	}
 	arena_release(&arena);
-	auth_state_free(state);
-	return load(cache);
+	return follow(cache, state);
 }
 
 static struct auth_state *change_at_random(struct rng *rng, struct auth_cache *cache, struct auth_state *state)
