@@ -84,7 +84,7 @@ void consumer_start_rebalance_timer(struct consumer_member *m)
 
 /* ---- joining ---- */
 
-static bool same_subscription(const member_metadata_value *a, const member_metadata_value *b)
+bool consumer_same_subscription(const member_metadata_value *a, const member_metadata_value *b)
 {
 	if (a->subscribed_topic_names_n != b->subscribed_topic_names_n ||
 	    !str_eq(a->subscribed_topic_regex, b->subscribed_topic_regex) ||
@@ -105,7 +105,7 @@ bool consumer_update_member(struct shard *s, const struct group_call *c, struct 
 
 	if (m && consumer_same_metadata(m, metadata))
 		return false;
-	if (!m || !same_subscription(&m->metadata, metadata)) {
+	if (!m || !consumer_same_subscription(&m->metadata, metadata)) {
 		consumer_write_epoch(s, group, (cg ? cg->epoch : FIRST_EPOCH) + 1, cg ? cg->metadata_hash : 0);
 		rebalance_note_write(s, group, &(struct rebalance_event){
 			.cause = m ? REBALANCE_SUBSCRIPTION : REBALANCE_JOINED, .member = member,
@@ -416,6 +416,23 @@ static struct partition_set owned_partitions(const heartbeat_request *r)
 	return owned;
 }
 
+/*
+ * An assignment costs time for every member, so a group would form in quadratic time if each join caused one. Changes
+ * that follow each other closely share the next one (KIP-1263), which any later heartbeat computes. A small group does
+ * not wait, because that heartbeat may be seconds away. Neither does a member that may have given up a topic.
+ */
+static bool may_postpone_targets(const struct group *g, const struct consumer_member *m, const heartbeat_request *r)
+{
+	const struct consumer_conf *conf = &g->s->conf->consumer;
+	int64_t age_ms = g->s->wall - g->consumer->assignment_ms;
+
+	if (g->consumer->members.n <= (uint32_t)conf->small_size)
+		return false;
+	if (m->target.n > 0 && (r->subscribed_topic_names_n >= 0 || r->subscribed_topic_regex.len >= 0))
+		return false;
+	return age_ms >= 0 && age_ms < conf->assignment_interval_ms;
+}
+
 /* Takes the first step that is needed before the member can be reconciled. It has left a write if there was one. */
 static struct refusal update_group(struct shard *s, struct group_call *c, const heartbeat_request *r,
 				   const struct partition_set *owned)
@@ -433,7 +450,9 @@ static struct refusal update_group(struct shard *s, struct group_call *c, const 
 
 	if (!(m && consumer_same_metadata(m, &metadata)) && !consumer_has_memory(s, g, m, &metadata))
 		return (struct refusal){ KAFKA_COORDINATOR_NOT_AVAILABLE, "Members use all of groups.memory.bytes." };
-	if (!consumer_update_member(s, c, r->group_id, r->member_id, &metadata, STR_NULL))
+	if (consumer_update_member(s, c, r->group_id, r->member_id, &metadata, STR_NULL))
+		return ACCEPTED;
+	if (!may_postpone_targets(g, m, r))
 		consumer_update_targets(g, c);
 	return ACCEPTED;
 }

@@ -95,6 +95,7 @@ void consumer_regexes_release(struct consumer_group *cg);
 
 /* ---- consumer.c ---- */
 
+bool consumer_same_subscription(const member_metadata_value *a, const member_metadata_value *b);
 void consumer_restart_session(struct consumer_member *m);
 void consumer_start_rebalance_timer(struct consumer_member *m);
 /* Leaves a write that makes a member as the metadata says, and a new group epoch if that can change the targets.

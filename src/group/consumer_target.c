@@ -31,9 +31,15 @@ struct subscribed_topic {
 	int32_t idx;			/* in subscriptions.topics */
 };
 
+struct topic_list {			/* of a subscription, those that exist */
+	struct subscribed_topic **v;
+	int32_t n;
+};
+
 struct subscriptions {
 	struct arena arena;
 	struct consumer_member **members;	/* in the assignors' order */
+	struct topic_list *lists;	/* by member */
 	int32_t members_n;
 	struct smap by_id;
 	struct subscribed_topic **topics;	/* by id */
@@ -207,10 +213,11 @@ static struct subscribed_topic *find_topic(const struct subscriptions *subs, con
 	return n ? SMAP_OF(n, struct subscribed_topic, by_id) : NULL;
 }
 
-/* Counts the member as a subscriber of those topics that exist; lists it too once there is room for that. */
-static void subscribe(struct subscriptions *subs, int32_t member, const struct str *names, int32_t n)
+/* Adds those topics to the member's list that exist and are not in it. */
+static void resolve_names(struct subscriptions *subs, int32_t member, const struct str *names, int32_t n)
 {
 	struct group_port *port = subs->members[member]->g->s->port;
+	struct topic_list *list = &subs->lists[member];
 
 	for (int32_t i = 0; i < n; i++) {
 		struct group_topic topic;
@@ -219,32 +226,44 @@ static void subscribe(struct subscriptions *subs, int32_t member, const struct s
 			continue;
 		struct subscribed_topic *t = find_topic(subs, &topic.id);
 
+		if (t && t->last_subscriber == member)
+			continue;
 		if (!t) {
 			t = allocate(&subs->arena, 0, sizeof *t);
 			t->topic = topic;
 			smap_add(&subs->by_id, &t->by_id, (struct str){ (const char *)&t->topic.id, sizeof topic.id });
 		}
-		if (t->subscribers_n > 0 && t->last_subscriber == member)
-			continue;
-		if (t->subscribers)
-			t->subscribers[t->subscribers_n] = member;
-		t->subscribers_n++;
 		t->last_subscriber = member;
+		list->v[list->n++] = t;
 	}
 }
 
+static void resolve_subscription(struct subscriptions *subs, int32_t member, struct group *g, struct group_call *c)
+{
+	const member_metadata_value *metadata = &subs->members[member]->metadata;
+	struct str expression = metadata->subscribed_topic_regex;
+	struct resolved_regex *r = expression.len > 0 ? resolve_regex(g, c, expression) : NULL;
+	int32_t names_n = metadata->subscribed_topic_names_n > 0 ? metadata->subscribed_topic_names_n : 0;
+
+	subs->lists[member].v = allocate(&subs->arena, names_n + (r ? r->names_n : 0), sizeof(struct subscribed_topic *));
+	resolve_names(subs, member, metadata->subscribed_topic_names, names_n);
+	if (!r)
+		return;
+	r->used = true;
+	resolve_names(subs, member, r->names, r->names_n);
+}
+
+/* Nearly all members of a group subscribe to the same topics, so they share a list. */
 static void subscribe_all(struct subscriptions *subs, struct group *g, struct group_call *c)
 {
+	subs->lists = allocate(&subs->arena, subs->members_n, sizeof *subs->lists);
 	for (int32_t i = 0; i < subs->members_n; i++) {
-		const member_metadata_value *metadata = &subs->members[i]->metadata;
-
-		subscribe(subs, i, metadata->subscribed_topic_names, metadata->subscribed_topic_names_n);
-		if (metadata->subscribed_topic_regex.len <= 0)
-			continue;
-		struct resolved_regex *r = resolve_regex(g, c, metadata->subscribed_topic_regex);
-
-		r->used = true;
-		subscribe(subs, i, r->names, r->names_n);
+		if (i > 0 && consumer_same_subscription(&subs->members[i]->metadata, &subs->members[i - 1]->metadata))
+			subs->lists[i] = subs->lists[i - 1];
+		else
+			resolve_subscription(subs, i, g, c);
+		for (int32_t k = 0; k < subs->lists[i].n; k++)
+			subs->lists[i].v[k]->subscribers_n++;
 	}
 	sweep_regexes(g->consumer);
 }
@@ -288,7 +307,7 @@ static int64_t hash_subscriptions(const struct subscriptions *subs)
 /* ---- targets ---- */
 
 /* The assignors' input, with the present targets as the previous owners. */
-static struct assignor_topic *prepare_assignment(struct subscriptions *subs, struct group *g, struct group_call *c)
+static struct assignor_topic *prepare_assignment(struct subscriptions *subs)
 {
 	struct assignor_topic *topics = allocate(&subs->arena, subs->topics_n, sizeof *topics);
 
@@ -303,7 +322,12 @@ static struct assignor_topic *prepare_assignment(struct subscriptions *subs, str
 			topics[i].owners[p] = ASSIGNOR_NOBODY;
 		t->subscribers_n = 0;
 	}
-	subscribe_all(subs, g, c);
+	for (int32_t i = 0; i < subs->members_n; i++)
+		for (int32_t k = 0; k < subs->lists[i].n; k++) {
+			struct subscribed_topic *t = subs->lists[i].v[k];
+
+			t->subscribers[t->subscribers_n++] = i;
+		}
 	for (int32_t i = 0; i < subs->members_n; i++)
 		for (int32_t k = 0; k < subs->members[i]->target.n; k++) {
 			const struct set_partition *p = &subs->members[i]->target.v[k];
@@ -315,9 +339,9 @@ static struct assignor_topic *prepare_assignment(struct subscriptions *subs, str
 	return topics;
 }
 
-static void write_targets(struct subscriptions *subs, struct group *g, struct group_call *c)
+static void write_targets(struct subscriptions *subs, struct group *g)
 {
-	struct assignor_topic *topics = prepare_assignment(subs, g, c);
+	struct assignor_topic *topics = prepare_assignment(subs);
 	struct partition_set *targets = allocate(&subs->arena, subs->members_n, sizeof *targets);
 
 	if (str_is(consumer_assignor(g), "range"))
@@ -353,7 +377,7 @@ bool consumer_update_targets(struct group *g, struct group_call *c)
 	outdated |= hash != cg->metadata_hash;
 	if (outdated) {
 		consumer_write_epoch(g->s, g->id, epoch, hash);
-		write_targets(&subs, g, c);
+		write_targets(&subs, g);
 		consumer_write_assignment_epoch(g->s, g->id, epoch);
 	}
 	cg->topics_checked = !outdated;

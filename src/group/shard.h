@@ -64,6 +64,7 @@ struct consumer_conf {			/* group.consumer.* */
 	int32_t max_size;
 	bool uniform_enabled, range_enabled, range_is_default;	/* assignors */
 	bool may_upgrade, may_downgrade;			/* migration.policy */
+	int32_t assignment_interval_ms, small_size;		/* that interval holds for larger groups */
 };
 
 struct share_conf {			/* group.share.* */

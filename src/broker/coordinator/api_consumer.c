@@ -186,6 +186,8 @@ static int position_in(const char *list, const char *name, const char *class_nam
 	return found ? (int)(found - list) : -1;
 }
 
+#define SMALL_GROUP_SIZE 20
+
 void api_consumer_init(struct gproc *p)
 {
 	struct conf *c = p->env->conf;
@@ -201,6 +203,8 @@ void api_consumer_init(struct gproc *p)
 		.range_enabled = range >= 0,
 		.range_is_default = range >= 0 && (uniform < 0 || range < uniform),
 		.may_upgrade = strcmp(policy, "bidirectional") == 0 || strcmp(policy, "upgrade") == 0,
+		.assignment_interval_ms = (int32_t)conf_int(c, "group.consumer.assignment.interval.ms"),
+		.small_size = SMALL_GROUP_SIZE,
 		.may_downgrade = strcmp(policy, "bidirectional") == 0 || strcmp(policy, "downgrade") == 0,
 	};
 	p->port.topic_by_name = topic_by_name;

@@ -484,7 +484,8 @@ static void set_up(uint64_t seed)
 		.match_topics = match_topics };
 	t.conf = (struct shard_conf){ .max_session_ms = SESSION_MS, .max_size = 1000, .members_bytes_max = 1 << 24,
 		.retention_ms = INT32_MAX, .check_ms = INT32_MAX,
-		.consumer = { { SESSION_MS, 1000 }, 1000, true, true, seed % 4 == 0, true, true } };
+		.consumer = { { SESSION_MS, 1000 }, 1000, true, true, seed % 4 == 0, true, true,
+			      .assignment_interval_ms = seed % 3 == 0 ? 1000 : 0, .small_size = 2 } };
 	for (int i = 0; i < TOPICS; i++)
 		t.partitions[i] = 1 + rng_below(&t.rng, 6);
 	load();
@@ -540,6 +541,22 @@ Test(consumer_group, random_histories_never_share_a_partition_and_converge)
 {
 	for (uint64_t seed = 0; seed < 300; seed++)
 		run_history(seed);
+}
+
+Test(consumer_group, members_that_join_a_large_group_together_share_one_assignment)
+{
+	set_up(0);
+	t.partitions[0] = MEMBERS;
+	for (int i = 0; i < MEMBERS; i++) {
+		t.members[i] = (struct member){ .id = { 'a' + i }, .topics = 1 };
+		heartbeat(&t.members[i], false);
+		cr_assert_eq(t.members[i].epoch, t.members[0].epoch + (i > 0), "only the small group is assigned at once");
+	}
+	for (int i = 0; i < 4; i++)
+		run_round();
+	for (int i = 0; i < MEMBERS; i++)
+		cr_assert_eq(__builtin_popcountll(t.members[i].owned), 1);
+	tear_down();
 }
 
 static int64_t offset_after(int64_t ms)
