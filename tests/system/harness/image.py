@@ -7,6 +7,7 @@ writable layer that outlives a restart. It shares the test's network, unless it 
 import os
 import re
 import shlex
+import shutil
 import signal
 import subprocess
 from pathlib import Path
@@ -20,14 +21,23 @@ VARIABLES = dict(word.split("=", 1) for line in re.findall(r"^ENV (.*)", DOCKERF
                  for word in line.split())
 USER = re.search(r"^USER (.*)", DOCKERFILE, re.MULTILINE)[1]
 WORKDIR = re.search(r"^WORKDIR (/var/.*)", DOCKERFILE, re.MULTILINE)[1]
+SHARED_IMAGE = "MOLDAU_TEST_IMAGE"
 DEVICES = "/dev/null /dev/zero /dev/full /dev/random /dev/urandom /dev/tty"
 
 
-def make_image(directory="image"):
+def make_image(directory=None):
     """Returns the directory with the image's files. Containers do not change it."""
-    if not Path(directory).exists():
+    directory = Path(directory or os.environ.get(SHARED_IMAGE, "image"))
+    if not directory.exists():
         subprocess.run([TOP / "packaging/image/make-rootfs", BUILD, directory], check=True)
-    return Path(directory).resolve()
+    return directory.resolve()
+
+
+def share_image(tmp_path_factory):
+    """The body of a module's fixture. Making the files takes seconds, so the first test does it for all."""
+    os.environ[SHARED_IMAGE] = str(tmp_path_factory.mktemp("image") / "root")
+    yield
+    shutil.rmtree(os.environ.pop(SHARED_IMAGE), ignore_errors=True)
 
 
 class ImageContainer:
@@ -46,8 +56,11 @@ class ImageContainer:
         self.name, self.mounts, self.network, self.user, self.workdir = name, mounts or {}, network, user, workdir
         self.directory = Path(f"container-{name}").resolve()
         self.root, self.log_file, self.process = self.directory / "root", self.directory / "log", None
+        self.directory.mkdir()
+        # The writable layer cannot be on an overlay, which is what the tests' directory is in a CI container.
+        subprocess.run(["mount", "-t", "tmpfs", "layers", self.directory], check=True)
         for part in "root", "changes", "work":
-            (self.directory / part).mkdir(parents=True)
+            (self.directory / part).mkdir()
         layers = f"lowerdir={image},upperdir={self.directory}/changes,workdir={self.directory}/work"
         subprocess.run(["mount", "-t", "overlay", "-o", layers, "overlay", self.root], check=True)
         addresses = {"localhost": "127.0.0.1", name: "127.0.0.1", **(hosts or {})}
@@ -93,6 +106,7 @@ class ImageContainer:
 
     def first_process(self):
         """The id, outside the container, of its process 1."""
+        assert self.process.poll() is None, self.log()
         children = Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children")
         return int(wait_for("the container's first process", children.read_text))
 
