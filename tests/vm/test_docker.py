@@ -1,4 +1,4 @@
-"""The image under Debian's Docker: the commands of docs/start/ci.md, the Compose file, and the Testcontainers fixtures.
+"""The image under Debian's Docker: the commands of docs/start/ci.md, the Compose file, and Testcontainers' modules.
 
 Start it with ./run. There is no registry, so the image is loaded and not built, and Compose does not start moto.
 """
@@ -54,6 +54,20 @@ def test_the_python_fixtures(guest):
     run("tools/python/bin/python", "-B", "-m", "pytest", "-q", "-p", "no:cacheprovider",
         TOP / "examples/testcontainers")
     say("the fixtures for Python have run")
+
+
+def test_the_python_module_with_kraft(guest):
+    """The module takes the tag for a release of Confluent Platform."""
+    guest.run("docker tag moldau moldau:7.6.0")
+    run("tools/python/bin/python", "-B", "-c", f"""if True:
+        import sys
+        sys.path.append("{TOP}/examples/testcontainers")
+        from test_msk import write_and_read
+        from testcontainers.community.kafka import KafkaContainer
+        kafka = KafkaContainer("moldau:7.6.0").with_kraft().start(timeout={PATIENCE_S})
+        write_and_read(kafka.get_bootstrap_server())
+        assert b"orders" in kafka.exec("moldau topics list").output
+        kafka.stop()""")
 
 
 def test_the_java_fixtures(guest):

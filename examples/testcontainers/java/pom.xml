@@ -11,7 +11,7 @@
   </properties>
   <dependencies>
     <dependency>
-      <groupId>org.testcontainers</groupId><artifactId>testcontainers</artifactId><version>1.21.3</version>
+      <groupId>org.testcontainers</groupId><artifactId>kafka</artifactId><version>1.21.3</version>
     </dependency>
     <dependency>
       <groupId>org.apache.kafka</groupId><artifactId>kafka-clients</artifactId><version>3.9.1</version>

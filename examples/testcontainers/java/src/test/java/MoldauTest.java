@@ -11,6 +11,9 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 import org.junit.Test;
+import org.testcontainers.kafka.ConfluentKafkaContainer;
+import org.testcontainers.kafka.KafkaContainer;
+import org.testcontainers.utility.DockerImageName;
 import software.amazon.awssdk.auth.credentials.AwsBasicCredentials;
 import software.amazon.awssdk.auth.credentials.StaticCredentialsProvider;
 import software.amazon.awssdk.regions.Region;
@@ -19,6 +22,10 @@ import software.amazon.awssdk.services.kafka.model.ClientBroker;
 import software.amazon.awssdk.services.kafka.model.ClusterState;
 
 public class MoldauTest {
+    private static final DockerImageName IMAGE =
+            DockerImageName.parse(System.getenv().getOrDefault("MOLDAU_IMAGE", "moldau"));
+    private static final Duration START_TIMEOUT = Duration.ofMinutes(10);
+
     private static void writeAndRead(String servers) throws Exception {
         Map<String, Object> common = Map.of("bootstrap.servers", servers);
         Map<String, Object> reading =
@@ -34,17 +41,35 @@ public class MoldauTest {
     }
 
     @Test
-    public void oneBroker() throws Exception {
-        try (var moldau = MoldauContainer.broker()) {
-            moldau.start();
-            writeAndRead(moldau.getBootstrapServers());
+    public void theModuleForApacheKafka() throws Exception {
+        try (var kafka = new KafkaContainer(IMAGE.asCompatibleSubstituteFor("apache/kafka"))) {
+            kafka.withStartupTimeout(START_TIMEOUT).start();
+            writeAndRead(kafka.getBootstrapServers());
+        }
+    }
+
+    @Test
+    public void theModuleForConfluent() throws Exception {
+        try (var kafka = new ConfluentKafkaContainer(IMAGE.asCompatibleSubstituteFor("confluentinc/cp-kafka"))) {
+            kafka.withStartupTimeout(START_TIMEOUT).start();
+            writeAndRead(kafka.getBootstrapServers());
+        }
+    }
+
+    @Test
+    @SuppressWarnings("deprecation")
+    public void theOlderModuleWithZooKeeper() throws Exception {
+        var image = IMAGE.asCompatibleSubstituteFor("confluentinc/cp-kafka");
+        try (var kafka = new org.testcontainers.containers.KafkaContainer(image)) {
+            kafka.withStartupTimeout(START_TIMEOUT).start();
+            writeAndRead(kafka.getBootstrapServers());
         }
     }
 
     @Test
     public void aManagedCluster() throws Exception {
-        try (var moldau = MoldauContainer.msk()) {
-            moldau.start();
+        try (var moldau = new MskContainer(IMAGE)) {
+            moldau.withStartupTimeout(START_TIMEOUT).start();
             KafkaClient msk = KafkaClient.builder().endpointOverride(moldau.getEndpoint()).region(Region.US_EAST_1)
                     .credentialsProvider(StaticCredentialsProvider.create(AwsBasicCredentials.create("test", "test")))
                     .build();
