@@ -184,6 +184,7 @@ def test_topics_and_the_cluster_policy():
         assert refusal(msk.get_cluster_policy, ClusterArn=cluster.arn)[0] == 404
 
 
+@isolated
 def test_topics_and_partitions_are_listed_in_pages():
     with ControlPlane() as plane:
         cluster = plane.create("demo")
@@ -193,10 +194,15 @@ def test_topics_and_partitions_are_listed_in_pages():
         for future in created.values():
             future.result(scaled(60))
 
-        def list_all(call, member, key, **parameters):
-            pages = plane.msk.get_paginator(call).paginate(ClusterArn=cluster.arn, **parameters)
-            return [item[key] for page in pages for item in page[member]]
+        def list_all(query, member, key):
+            items, page = [], {"nextToken": ""}
+            while "nextToken" in page:
+                token = page["nextToken"] and f"&nextToken={page['nextToken']}"
+                status, page = plane.request("GET", f"/v1/clusters/{cluster.quoted_arn}/topics{query}{token}")
+                assert status == 200, page
+                items += [item[key] for item in page[member]]
+            return items
 
-        wait_for("all topics", lambda: list_all("list_topics", "Topics", "TopicName") == names)
-        assert list_all("list_topics", "Topics", "TopicName", TopicNameFilter="t1", MaxResults=7) == names[100:200]
-        assert list_all("describe_topic_partitions", "Partitions", "Partition", TopicName="t000") == list(range(205))
+        wait_for("all topics", lambda: list_all("?maxResults=100", "topics", "topicName") == names)
+        assert list_all("?maxResults=7&topicNameFilter=t1", "topics", "topicName") == names[100:200]
+        assert list_all("/t000/partitions?maxResults=100", "partitions", "partition") == list(range(205))
