@@ -238,18 +238,22 @@ static int get_varlong(struct walk *w, int64_t *ret)
 	return E_BAD;
 }
 
-/* One or two bytes, as nearly all are. False: longer, or not there. */
+/* Up to three bytes, as nearly all are. False: longer, or not there. */
 static inline bool quick(const uint8_t **at, const uint8_t *end, int32_t *ret)
 {
 	const uint8_t *p = *at;
+	uint32_t v = 0;
 
-	if (end - p < 2 || (p[0] & p[1] & 0x80))
-		return false;
-	uint32_t two = -(uint32_t)(p[0] >> 7), v = (p[0] & 0x7fu) | ((uint32_t)p[1] << 7 & two);
-
-	*ret = (int32_t)(v >> 1 ^ -(v & 1));
-	*at = p + 1 + (two & 1);
-	return true;
+#pragma GCC unroll 3
+	for (int shift = 0; shift < 21 && p < end; shift += 7) {
+		v |= (uint32_t)(*p & 0x7f) << shift;
+		if (*p++ < 0x80) {
+			*ret = (int32_t)zigzag_decode(v);
+			*at = p;
+			return true;
+		}
+	}
+	return false;
 }
 
 /* A varint of 32 bits; canonical length is not asked for, as Kafka's readers do not. */
@@ -352,32 +356,42 @@ static int walk_body(struct walk *w, uint64_t limit, struct walk_record *r)
 	return OK;
 }
 
-/* As walk_body(), of a record that is in hand, has no headers and short numbers. False: nothing has changed. */
-static bool quick_body(struct walk *w, int32_t len, struct walk_record *r)
+static inline bool quick_field(const uint8_t **at, const uint8_t *end, int32_t least, int32_t *ret_len)
 {
-	const uint8_t *p = w->p + 1, *end = w->p + len;
-	int32_t delta, key, value;
+	if (!quick(at, end, ret_len) || *ret_len < least || *ret_len > end - *at)
+		return false;
+	*at += *ret_len > 0 ? *ret_len : 0;
+	return true;
+}
 
-	if (len < 8 || len > w->end - w->p)
+/* As walk_any(), of a valid record that is in hand and has short numbers. False: nothing has changed. */
+static inline __attribute__((always_inline)) bool walk_quickly(struct walk *w, struct walk_record *r)
+{
+	const uint8_t *p = w->p;
+	int32_t len, delta, key, value, headers;
+
+	if (!quick(&p, w->end, &len) || len < RECORD_MIN || len > w->end - p || (uint32_t)len > w->record_max)
 		return false;
-	if (!quick(&p, end, &delta) || !quick(&p, end, &r->offset_delta) || !quick(&p, end, &key) || key < -1 ||
-	    key > end - p)
+	const uint8_t *end = p++ + len;
+
+	if (!quick(&p, end, &delta) || !quick(&p, end, &r->offset_delta) || !quick_field(&p, end, -1, &key) ||
+	    !quick_field(&p, end, -1, &value) || !quick(&p, end, &headers))
 		return false;
-	p += key > 0 ? key : 0;
-	if (!quick(&p, end, &value) || value < -1 || end - p != (value > 0 ? value : 0) + 1 || end[-1] != 0)
+	for (; headers > 0; headers--)
+		if (!quick_field(&p, end, 0, &len) || !quick_field(&p, end, -1, &len))
+			return false;
+	if (headers < 0 || p != end)
 		return false;
 	w->p = end;
+	w->left--;
 	r->no_key = key < 0;
 	r->timestamp = timestamp_of(w, delta);
 	return true;
 }
 
-int walk_next(struct walk *w, struct walk_record *r)
+static int walk_any(struct walk *w, struct walk_record *r)
 {
 	int32_t len;
-
-	if (w->left <= 0)
-		return E_NOENT;
 	int err = get_varint(w, &len);
 
 	if (err == OK && len < RECORD_MIN)
@@ -386,14 +400,23 @@ int walk_next(struct walk *w, struct walk_record *r)
 		return E_RANGE;
 	if (err == OK && !w->port && len > w->end - w->p)
 		err = E_BAD;
-	if (err == OK && quick_body(w, len, r)) {
-		w->left--;
-		return OK;
-	}
 	if (err == OK)
 		err = walk_body(w, walk_pos(w) + (uint64_t)len, r);
 	w->left--;
 	return err == E_SHORT ? E_BAD : err;
+}
+
+/* Inlined into the check of a produced batch, where a call would cost as much as a small record. */
+static inline __attribute__((always_inline)) int walk_inline(struct walk *w, struct walk_record *r)
+{
+	if (w->left <= 0)
+		return E_NOENT;
+	return walk_quickly(w, r) ? OK : walk_any(w, r);
+}
+
+int walk_next(struct walk *w, struct walk_record *r)
+{
+	return walk_inline(w, r);
 }
 
 /* Nothing may follow the last record. */
@@ -524,7 +547,7 @@ static enum batch_verdict check_records(struct walk *w, const struct batch_rules
 	struct walk_record r;
 	int err;
 
-	for (int32_t i = 0; (err = walk_next(w, &r)) == OK; i++) {
+	for (int32_t i = 0; (err = walk_inline(w, &r)) == OK; i++) {
 		if (r.offset_delta != i)
 			return BATCH_RECORD;
 		enum batch_verdict v = check_record(&r, &ret->head, rules);
