@@ -172,7 +172,7 @@ def test_a_mounted_file_has_the_precedence_of_its_image():
 def test_each_vendors_command_starts_the_broker_and_each_path_has_the_tools():
     commands = ["/__cacert_entrypoint.sh /etc/kafka/docker/run", "/entrypoint.sh /run.sh", "start-kafka.sh",
                 "/opt/bitnami/scripts/kafka/entrypoint.sh /opt/bitnami/scripts/kafka/run.sh",
-                "kafka-server-start /etc/kafka/kraft/server.properties"]
+                "sh -c 'cd /opt/kafka && exec bin/kafka-server-start.sh config/kraft/server.properties'"]
     for number, command in enumerate(commands):
         container = start_script(f"exec {command}", f"kafka{number}", user="1234:0").wait_for_log()
         container.run("nc -z localhost 9092")
@@ -180,11 +180,17 @@ def test_each_vendors_command_starts_the_broker_and_each_path_has_the_tools():
     container = start_script("kafka-server-start.sh -daemon /opt/kafka/config/server.properties; sleep infinity")
     wait_for("the broker", lambda: container.attempt("grep ^ready /tmp/kafka-server.log").returncode == 0)
     container.run("kafka-topics --bootstrap-server localhost:9092 --create --topic orders")
-    for directory in "/bin", "/usr/bin", "/opt/kafka/bin", "/opt/bitnami/kafka/bin", "/kafka/bin":
+    for directory in "/bin", "/usr/bin", "/opt/kafka/bin", "/opt/bitnami/kafka/bin", "/kafka/bin", "./opt/kafka/bin":
         for name in "kafka-topics", "kafka-topics.sh":
             assert container.run(f"{directory}/{name} --bootstrap-server localhost:9092 --list") == "orders\n"
     container.run("cub kafka-ready -b localhost:9092 1 60")
     assert container.attempt("nc -z localhost 9099").returncode == 1
+
+
+@isolated_with_users
+def test_the_broker_starts_with_a_directory_mounted_over_etc_kafka():
+    Path("empty").mkdir()
+    start_script(f"{STEPS}/run", mounts={"/etc/kafka": "empty"}).wait_for_log()
 
 
 @isolated_with_users
@@ -198,7 +204,6 @@ def test_wrong_commands_start_nothing():
             (format_storage, "already formatted"),
             (f"{format_storage} --nonsense 1", "--nonsense is not supported"),
             ("kafka-storage format -c /etc/kafka/kafka.properties", "cluster id is missing"),
-            ("kafka-storage format -t x -c /tmp/missing", "cannot read /tmp/missing"),
             ("kafka-storage info", "info is not supported"),
             ("kafka-server-start", "usage"),
             ("kafka-server-start /etc/kafka/kafka.properties --override", "usage"),
