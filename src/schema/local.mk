@@ -12,10 +12,16 @@ src_schema_libformats_a_SOURCES = %D%/helper/format.c %D%/helper/format.h %D%/he
 	%D%/helper/avro_decode.c %D%/helper/avro_encode.c %D%/helper/avro_logical.c %D%/helper/avro_schema.c \
 	%D%/helper/exact_json.c %D%/helper/exact_json.h %D%/helper/json_references.c %D%/helper/json_references.h \
 	%D%/helper/json_schema.c %D%/helper/shape.c %D%/helper/shape.h %D%/helper/avro_read.h %D%/helper/avro_rows.c \
-	%D%/helper/json_columns.c %D%/helper/json_rows.c %D%/helper/json_rows.h
+	%D%/helper/json_columns.c %D%/helper/json_rows.c %D%/helper/json_rows.h \
+	%D%/helper/registry_requests.c %D%/helper/registry_requests.h %D%/helper/compat.c %D%/helper/compat.h \
+	%D%/helper/source_text.c %D%/helper/source_text.h %D%/helper/avro_rules.c %D%/helper/avro_text.c \
+	%D%/helper/avro_compat.c %D%/helper/json_in.h %D%/helper/json_store.c %D%/helper/json_compat.c \
+	%D%/helper/json_compat.h %D%/helper/json_compat_keywords.c
 if HAVE_PROTOBUF
 src_schema_libformats_a_SOURCES += %D%/helper/protobuf.cc %D%/helper/protobuf_imports.c %D%/helper/protobuf_imports.h \
-	%D%/helper/protobuf_values.cc %D%/helper/protobuf_values.hh %D%/helper/protobuf_rows.cc %D%/helper/protobuf_rows.hh
+	%D%/helper/protobuf_values.cc %D%/helper/protobuf_values.hh %D%/helper/protobuf_rows.cc %D%/helper/protobuf_rows.hh \
+	%D%/helper/protobuf_files.cc %D%/helper/protobuf_files.hh %D%/helper/protobuf_text.cc \
+	%D%/helper/protobuf_compat.cc
 else
 src_schema_libformats_a_SOURCES += %D%/helper/protobuf_missing.c
 endif

@@ -6,6 +6,7 @@
 #ifndef SCHEMA_HELPER_AVRO_IN_H
 #define SCHEMA_HELPER_AVRO_IN_H
 
+#include "base/mem.h"
 #include "schema/decimal.h"
 #include "schema/helper/format.h"
 
@@ -39,6 +40,19 @@ struct type {
 	int digits;			/* decimal places, of a decimal or of a second */
 	int64_t precision;
 	const char *connect_name;	/* may be NULL */
+
+	const json_t *schema;		/* the object that defines it, if any */
+	const char *field;		/* the innermost field that contains it; may be NULL */
+	bool is_referenced;		/* it is defined in one of the references */
+};
+
+struct avro_schema {
+	struct type *root;
+	struct type **types;		/* all of them */
+	size_t types_n, types_capacity;
+	char flaw[SCHEMA_WHY_BYTES];	/* why the registry refuses the schema although it can be used, or "" */
+	struct arena arena;		/* holds the types */
+	json_t *documents;		/* which they point into */
 };
 
 #define LOGICAL_DECIMAL_BYTES_MAX 128
@@ -50,6 +64,26 @@ static inline bool is_optional(const struct type *u)
 	return u->n < 2 || (u->n == 2 && (u->parts[0]->kind == AVRO_NULL || u->parts[1]->kind == AVRO_NULL));
 }
 
+static inline bool avro_is_named(const struct type *type)
+{
+	return type->kind == AVRO_RECORD || type->kind == AVRO_ENUM || type->kind == AVRO_FIXED;
+}
+
+/* avro_schema.c. The result must be released after a failure too. */
+bool avro_parse(const json_t *definition, struct conversion *c, struct avro_schema *ret);
+void avro_release(struct avro_schema *schema);
+const char *avro_name_kind(enum avro_kind kind);
+bool avro_is_kind_name(const char *name);
+bool avro_is_primitive_name(const char *name);
+const char *avro_get_simple_name(const char *full_name);
+/* A new string. `space` may be NULL; `enclosing` is the full name of the type whose namespace is then the default. */
+json_t *avro_qualify_name(const char *name, const char *space, const char *enclosing);
+
+/* avro_rules.c */
+bool avro_check_rules(const struct avro_schema *schema, bool is_lenient, struct conversion *c);
+
+bool store_avro(json_t *definition, const struct stored_form *form, struct conversion *c);
+bool compare_avro(json_t *reader, json_t *writer, struct compat *k, bool *ret);
 bool decode_avro(void *schema, struct conversion *c);
 bool encode_avro(void *schema, struct conversion *c);
 bool take_avro_variant(void *schema, struct conversion *c, uint32_t *ret);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "schema/decimal.h"
 #include "schema/json_text.h"
 
@@ -70,6 +71,32 @@ void exact_json_append(const json_t *value, struct buf *out)
 					 str_of((const char *)numbers.p + strtoull(token.p, NULL, 10)) :
 					 token);
 	free(text);
+}
+
+static int compare_names(const void *a, const void *b)
+{
+	return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): jansson limits the depth */
+json_t *exact_json_sort(json_t *value, bool is_deep)
+{
+	json_t *sorted = json_copy(value), *part;
+	const char **names = mem_alloc((json_object_size(value) + 1) * sizeof *names), *name;
+	size_t n = 0;
+
+	for (size_t i = 0; is_deep && i < json_array_size(value); i++)
+		json_array_set_new(sorted, i, exact_json_sort(json_array_get(value, i), true));
+	json_object_foreach(value, name, part)
+		names[n++] = name;
+	qsort((void *)names, n, sizeof *names, compare_names);
+	json_object_clear(sorted);
+	for (size_t i = 0; i < n; i++) {
+		part = json_object_get(value, names[i]);
+		json_object_set_new(sorted, names[i], is_deep ? exact_json_sort(part, true) : json_incref(part));
+	}
+	mem_free((void *)names);
+	return sorted;
 }
 
 size_t exact_json_mark(void)

@@ -15,6 +15,7 @@
 #include "base/vector.h"
 #include "schema/decimal.h"
 #include "schema/frame.h"
+#include "schema/helper/registry_requests.h"
 #include "schema/helper/shape.h"
 
 #define PATH_BYTES_MAX 200
@@ -89,10 +90,9 @@ json_t *format_parse_input(struct conversion *c)
 	return value;
 }
 
-json_t *format_parse_schema(struct conversion *c, const json_t *holder)
+json_t *format_parse_text(struct conversion *c, const char *text, size_t len)
 {
-	const json_t *text = json_object_get(holder, "schema");
-	struct str rest = { json_string_value(text), (int32_t)json_string_length(text) };
+	struct str rest = { text, (int32_t)len };
 	json_error_t error;
 
 	(void)str_skip_prefix(&rest, TEXT_FILE_UTF8_MARK);
@@ -101,6 +101,21 @@ json_t *format_parse_schema(struct conversion *c, const json_t *holder)
 	if (!value)
 		format_fail(c, "it is not JSON: line %d: %s", error.line, error.text);
 	return value;
+}
+
+json_t *format_parse_schema(struct conversion *c, const json_t *holder)
+{
+	const json_t *text = json_object_get(holder, "schema");
+
+	return format_parse_text(c, json_string_value(text), json_string_length(text));
+}
+
+bool format_is_listed(const char *name, const char *list)
+{
+	for (struct str rest = str_of(list); rest.len >= 0;)
+		if (str_is(str_next_field(&rest, ' '), name))
+			return true;
+	return false;
 }
 
 const char *format_describe_type(const json_t *value)
@@ -149,17 +164,25 @@ bool format_check_integer(struct conversion *c, const char *text)
 	       format_fail(c, "%.100s must be written as an integer", text);
 }
 
-static bool load_definition(struct loaded_schema *slot, struct conversion *c)
+const struct format *format_find(struct conversion *c, const json_t *definition)
 {
 	static const struct format *const formats[] = { &avro_format, &protobuf_format, &json_schema_format };
-	json_t *definition = json_loadb((const char *)c->in, c->in_len, JSON_ALLOW_NUL, NULL);
 	const char *type = json_string_value(json_object_get(definition, "type"));
 
-	format_fail(c, "its type %.50s is none of AVRO, PROTOBUF and JSON", type ? type : "");
-	*slot = (struct loaded_schema){ 0 };
 	for (size_t i = 0; type && i < sizeof formats / sizeof formats[0]; i++)
-		if (strcmp(formats[i]->name, type) == 0 && (slot->schema = formats[i]->load(definition, c)) != NULL)
-			slot->format = formats[i];
+		if (strcmp(formats[i]->name, type) == 0)
+			return formats[i];
+	format_fail(c, "its type %.50s is none of AVRO, PROTOBUF and JSON", type ? type : "");
+	return NULL;
+}
+
+static bool load_definition(struct loaded_schema *slot, struct conversion *c)
+{
+	json_t *definition = json_loadb((const char *)c->in, c->in_len, JSON_ALLOW_NUL, NULL);
+	const struct format *format = format_find(c, definition);
+
+	*slot = (struct loaded_schema){ .schema = format ? format->load(definition, c) : NULL };
+	slot->format = slot->schema ? format : NULL;
 	json_decref(definition);
 	return slot->format != NULL;
 }
@@ -327,6 +350,8 @@ bool format_run(struct loaded_schema *slot, int operation, struct conversion *c)
 
 	if (operation == SCHEMA_LOAD)
 		return load_definition(slot, c);
+	if (operation == SCHEMA_PARSE || operation == SCHEMA_CHECK)
+		return registry_requests_run(operation, c);
 	if (!slot->format)
 		return format_fail(c, "no schema is loaded");
 	bool is_done = convert(slot, operation, c);

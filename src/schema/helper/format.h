@@ -2,7 +2,7 @@
  * format.h - Avro, Protobuf and JSON Schema behind one interface, inside moldau-schema.
  *
  * With hostile input, a call may run for long or use up the memory, and libprotobuf may crash; the limits of the
- * process deal with that. Schemas are never freed. All JSON but the definition is that of exact_json.h.
+ * process deal with that. Loaded schemas are never freed. All JSON but the definition is that of exact_json.h.
  */
 #ifndef SCHEMA_HELPER_FORMAT_H
 #define SCHEMA_HELPER_FORMAT_H
@@ -41,6 +41,11 @@ struct conversion {
 	int depth;
 };
 
+struct stored_form {			/* the options of SCHEMA_PARSE */
+	bool is_normalized, is_serialized, is_lenient;
+};
+
+struct compat;
 struct shape;
 struct shaper;
 
@@ -54,6 +59,10 @@ struct format {
 	bool (*take_variant)(void *schema, struct conversion *c, uint32_t *ret);
 	struct shape *(*describe)(void *schema, uint32_t variant, struct shaper *shaper);
 	bool (*write_row)(void *schema, const struct shape *root, struct conversion *c);
+
+	/* For the registry. Both fail if a definition is not valid, and free what they allocate. */
+	bool (*store)(json_t *definition, const struct stored_form *form, struct conversion *c);
+	bool (*compare)(json_t *reader, json_t *writer, struct compat *k, bool *ret_is_compatible);
 };
 
 struct loaded_schema {
@@ -68,6 +77,9 @@ extern const struct format avro_format, json_schema_format, protobuf_format;
 /* Carries out one request of protocol.h, other than SCHEMA_BATCH and SCHEMA_PING. */
 bool format_run(struct loaded_schema *slot, int operation, struct conversion *c);
 
+/* The format that the definition names, or NULL. */
+const struct format *format_find(struct conversion *c, const json_t *definition);
+
 /* Sets c->why, with a path such as "items[2].price" in front. Returns false. */
 bool format_fail(struct conversion *c, const char *message, ...) __attribute__((format(printf, 2, 3)));
 /* Notes that the schema has no field for the value at hand. */
@@ -79,6 +91,9 @@ void format_leave(struct conversion *c);
 json_t *format_parse_input(struct conversion *c);
 /* A schema's text as a new value, or NULL. */
 json_t *format_parse_schema(struct conversion *c, const json_t *holder);
+json_t *format_parse_text(struct conversion *c, const char *text, size_t len);
+/* Whether the name is a word of the list, which has spaces between its words. */
+bool format_is_listed(const char *name, const char *list);
 /* "a string", "an object" */
 const char *format_describe_type(const json_t *value);
 /* decimal_to_real(), which fails the conversion if digits would be lost. */

@@ -87,14 +87,6 @@ static json_t *resolve_uri(const char *base, const char *uri)
 
 /* ---- loading ---- */
 
-static bool is_listed(const char *name, const char *list)
-{
-	for (struct str rest = str_of(list); rest.len >= 0;)
-		if (str_is(str_next_field(&rest, ' '), name))
-			return true;
-	return false;
-}
-
 /* The first schema that claims a URI keeps it. */
 static void add_name(json_t *documents, const char *uri, json_t *schema)
 {
@@ -140,10 +132,10 @@ static void index_schema(struct scope s, json_t *schema, bool is_root)
 
 	s.base = base ? base : s.base;
 	json_object_foreach(schema, keyword, value) {
-		if (is_listed(keyword, SCHEMAS_BY_NAME)) {
+		if (format_is_listed(keyword, SCHEMAS_BY_NAME)) {
 			json_object_foreach(value, name, member)
 				index_schema(s, member, false);
-		} else if (!is_listed(keyword, "enum const default examples")) {
+		} else if (!format_is_listed(keyword, "enum const default examples")) {
 			index_schema(s, value, false);
 		}
 	}
@@ -253,4 +245,9 @@ json_t *json_references_follow(json_t *documents, const json_t *schema)
 bool json_references_hides_keywords(const json_t *schema)
 {
 	return json_is_true(json_object_get(schema, HIDES_KEYWORDS));
+}
+
+bool json_references_is_note(const char *keyword)
+{
+	return strcmp(keyword, ABSOLUTE_URI) == 0 || strcmp(keyword, HIDES_KEYWORDS) == 0;
 }

@@ -10,5 +10,7 @@ json_t *json_references_load(json_t *definition, struct conversion *c);
 json_t *json_references_follow(json_t *documents, const json_t *schema);
 /* Whether the schema has a "$ref" beside which no other keyword counts, as up to draft 7. */
 bool json_references_hides_keywords(const json_t *schema);
+/* Whether loading has added this keyword. */
+bool json_references_is_note(const char *keyword);
 
 #endif

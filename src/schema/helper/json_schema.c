@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "schema/decimal.h"
+#include "schema/helper/json_in.h"
 #include "schema/helper/json_references.h"
 #include "schema/helper/json_rows.h"
 #include "schema/json_text.h"
@@ -118,12 +119,27 @@ static bool validate_number(struct scope s, const json_t *schema, const struct d
 	       check_bound(s, schema, "exclusiveMaximum", number, 1, true);
 }
 
-static bool matches(struct scope s, const char *pattern, const char *text, size_t len)
+static pcre2_code *compile_pattern(const char *pattern, int *ret_error)
 {
 	PCRE2_SIZE at;
+
+	return pcre2_compile((PCRE2_SPTR)pattern, PCRE2_ZERO_TERMINATED,
+			     PCRE2_UTF | PCRE2_ALT_BSUX | PCRE2_DOLLAR_ENDONLY, ret_error, &at, NULL);
+}
+
+bool json_schema_is_pattern(const char *pattern)
+{
+	int error = 0;
+
+	pcre2_code_free(compile_pattern(pattern, &error));
+	return error != PCRE2_ERROR_END_BACKSLASH && error != PCRE2_ERROR_MISSING_SQUARE_BRACKET &&
+	       error != PCRE2_ERROR_MISSING_CLOSING_PARENTHESIS && error != PCRE2_ERROR_UNMATCHED_CLOSING_PARENTHESIS;
+}
+
+static bool matches(struct scope s, const char *pattern, const char *text, size_t len)
+{
 	int error;
-	pcre2_code *code = pcre2_compile((PCRE2_SPTR)pattern, PCRE2_ZERO_TERMINATED,
-					 PCRE2_UTF | PCRE2_ALT_BSUX | PCRE2_DOLLAR_ENDONLY, &error, &at, NULL);
+	pcre2_code *code = compile_pattern(pattern, &error);
 	pcre2_match_data *data = pcre2_match_data_create(1, NULL);
 	int found = code && data ? pcre2_match(code, (PCRE2_SPTR)text, len, 0, 0, data, NULL) : PCRE2_ERROR_NULL;
 
@@ -286,6 +302,26 @@ static bool validate(struct scope s, json_t *schema, json_t *value)
 
 /* NOLINTEND(misc-no-recursion) */
 
+enum verdict json_schema_validate(json_t *documents, json_t *schema, json_t *value)
+{
+	struct conversion unused = { 0 };
+	bool is_undecided = false;
+
+	if (validate((struct scope){ &unused, documents, &is_undecided }, schema, value))
+		return VERDICT_YES;
+	return is_undecided ? VERDICT_UNDECIDED : VERDICT_NO;
+}
+
+enum verdict json_schema_match(const char *pattern, const char *text)
+{
+	struct conversion unused = { 0 };
+	bool is_undecided = false;
+
+	if (matches((struct scope){ &unused, NULL, &is_undecided }, pattern, text, strlen(text)))
+		return VERDICT_YES;
+	return is_undecided ? VERDICT_UNDECIDED : VERDICT_NO;
+}
+
 static struct str get_input(const struct conversion *c)
 {
 	return (struct str){ (const char *)c->in, (int32_t)c->in_len };
@@ -344,4 +380,4 @@ static void *load_json(json_t *definition, struct conversion *c)
 }
 
 const struct format json_schema_format = { "JSON", load_json, decode_json, encode_json,
-					   take_json_variant, describe_json, write_json_row };
+					   take_json_variant, describe_json, write_json_row, store_json, compare_json };

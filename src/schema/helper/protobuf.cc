@@ -1,60 +1,23 @@
 /* protobuf.cc - Protobuf to its canonical JSON and back, by libprotobuf, which has no interface for C. */
-#include <google/protobuf/compiler/parser.h>
 #include <google/protobuf/descriptor.pb.h>
 #include <google/protobuf/dynamic_message.h>
-#include <google/protobuf/io/tokenizer.h>
 #include <google/protobuf/io/zero_copy_stream_impl_lite.h>
 #include <google/protobuf/util/json_util.h>
 
 #include <algorithm>
 #include <map>
 
-/* Since release 22, libprotobuf takes its strings and its logging from Abseil. */
-#define HAS_ABSEIL (GOOGLE_PROTOBUF_VERSION >= 4022000)
-#if HAS_ABSEIL
-#include <absl/log/globals.h>
-#include <absl/strings/escaping.h>
-#include <google/protobuf/util/type_resolver_util.h>
-#else
-#include <google/protobuf/stubs/strutil.h>
-#endif
-
+#include "schema/helper/protobuf_files.hh"
 #include "schema/helper/protobuf_rows.hh"
 #include "schema/helper/protobuf_values.hh"
 
-extern "C" {
-#include "schema/helper/protobuf_imports.h"
-}
+#if HAS_ABSEIL
+#include <google/protobuf/util/type_resolver_util.h>
+#endif
 
 namespace {
 
 namespace pb = google::protobuf;	/* here, because newer releases have a global pb of their own */
-
-#if HAS_ABSEIL
-#define ON_ERROR RecordError
-using error_text = absl::string_view;
-using absl::Base64Unescape;
-#else
-#define ON_ERROR AddError
-using error_text = const std::string &;
-using pb::Base64Unescape;
-#endif
-
-struct first_error : pb::io::ErrorCollector, pb::DescriptorPool::ErrorCollector {
-	std::string text;
-
-	void ON_ERROR(int line, int, error_text message) override
-	{
-		if (text.empty())
-			text = "line " + std::to_string(line + 1) + ": " + std::string(message);
-	}
-
-	void ON_ERROR(error_text, error_text element, const pb::Message *, ErrorLocation, error_text message) override
-	{
-		if (text.empty())
-			text = std::string(element) + ": " + std::string(message);
-	}
-};
 
 struct parsed_proto : protobuf_types {
 	const pb::FileDescriptor *file = nullptr;
@@ -62,111 +25,6 @@ struct parsed_proto : protobuf_types {
 	std::vector<const pb::Descriptor *> by_name;	/* the file's messages, also nested ones, as Glue counts them */
 	std::map<const pb::FileDescriptor *, bool> proto3_files;	/* the results of is_proto3() */
 };
-
-std::string get_text(const json_t *object, const char *key)
-{
-	const char *text = json_string_value(json_object_get(object, key));
-
-	return text ? text : "";
-}
-
-/* Custom options do not change the encoding, and the files that define them are often not registered. */
-void remove_custom_options(pb::Message *message)
-{
-	const pb::Reflection *reflection = message->GetReflection();
-	std::vector<const pb::FieldDescriptor *> fields;
-
-	reflection->ListFields(*message, &fields);
-	for (const pb::FieldDescriptor *field : fields) {
-		if (!field->message_type())
-			continue;
-		if (!field->is_repeated())
-			remove_custom_options(reflection->MutableMessage(message, field));
-		for (int i = field->is_repeated() ? reflection->FieldSize(*message, field) : 0; i-- > 0;) {
-			pb::Message *element = reflection->MutableRepeatedMessage(message, field, i);
-			const auto *option = field->message_type() == pb::UninterpretedOption::descriptor() ?
-					     static_cast<const pb::UninterpretedOption *>(element) : nullptr;
-
-			if (!option) {
-				remove_custom_options(element);
-			} else if (option->name_size() > 0 && option->name(0).is_extension()) {
-				reflection->SwapElements(message, field, i, reflection->FieldSize(*message, field) - 1);
-				reflection->RemoveLast(message, field);
-			}
-		}
-	}
-}
-
-/* A registry has a schema as source text, or as a FileDescriptorProto in base64. */
-bool parse_file(const std::string &text, pb::FileDescriptorProto *ret, first_error *error)
-{
-	pb::io::ArrayInputStream input(text.data(), static_cast<int>(text.size()));
-	pb::io::Tokenizer tokenizer(&input, error);
-	pb::compiler::Parser parser;
-	std::string binary;
-
-	if (text.find_first_of(" ;{") == std::string::npos && Base64Unescape(text, &binary) &&
-	    ret->ParseFromString(binary))
-		return true;
-	ret->Clear();
-	parser.RecordErrorsTo(error);
-	return parser.Parse(&tokenizer, ret);
-}
-
-const pb::FileDescriptor *add_file(parsed_proto *parsed, const std::string &name, const std::string &text,
-				   struct conversion *c);
-
-bool find_import(parsed_proto *parsed, const std::string &name, struct conversion *c)
-{
-	if (parsed->pool.FindFileByName(name))
-		return true;
-	const char *text = protobuf_imports_find(name.c_str());
-
-	return text && add_file(parsed, name, text, c);
-}
-
-/* An import that is missing matters only if one of its types is used. Returns their names. */
-std::string remove_missing_imports(parsed_proto *parsed, pb::FileDescriptorProto *file, struct conversion *c)
-{
-	const pb::FileDescriptorProto original = *file;
-	std::string missing;
-
-	file->clear_dependency();
-	file->clear_public_dependency();
-	file->clear_weak_dependency();
-	for (int i = 0; i < original.dependency_size(); i++) {
-		if (!find_import(parsed, original.dependency(i), c)) {
-			missing += " " + original.dependency(i);
-			continue;
-		}
-		for (int index : original.public_dependency())
-			if (index == i)
-				file->add_public_dependency(file->dependency_size());
-		file->add_dependency(original.dependency(i));
-	}
-	return missing;
-}
-
-const pb::FileDescriptor *add_file(parsed_proto *parsed, const std::string &name, const std::string &text,
-				   struct conversion *c)
-{
-	const pb::FileDescriptor *built = parsed->pool.FindFileByName(name);
-	pb::FileDescriptorProto file;
-	first_error error;
-	std::string missing;
-
-	if (!built && parse_file(text, &file, &error)) {
-		file.set_name(name);
-		file.clear_source_code_info();
-		remove_custom_options(&file);
-		missing = remove_missing_imports(parsed, &file, c);
-		built = parsed->pool.BuildFileCollectingErrors(file, &error);
-	}
-	if (!built)
-		format_fail(c, "%s%s%s%s%s", name.c_str(), name.empty() ? "" : ": ", error.text.c_str(),
-			    missing.empty() ? "" : " These imports were not found:", missing.c_str());
-	return built;
-}
 
 const pb::Descriptor *find_message(const parsed_proto *parsed, const std::string &name)
 {
@@ -194,23 +52,12 @@ std::vector<const pb::Descriptor *> sort_messages(const pb::FileDescriptor *file
 
 void *load_protobuf(json_t *definition, struct conversion *c)
 {
-	const json_t *references = json_object_get(definition, "references");
-	const std::string message = get_text(definition, "message");
+	const std::string message = protobuf_get_text(definition, "message");
 	auto parsed = std::make_unique<parsed_proto>();
 
-#if HAS_ABSEIL
-	absl::SetMinLogLevel(absl::LogSeverityAtLeast::kInfinity);
-#else
-	pb::SetLogHandler(nullptr);
-#endif
-	for (size_t i = 0; i < json_array_size(references); i++) {
-		const json_t *reference = json_array_get(references, i);
-
-		if (!add_file(parsed.get(), get_text(reference, "name"), get_text(reference, "schema"), c))
-			return nullptr;
-	}
-	parsed->file = add_file(parsed.get(), "", get_text(definition, "schema"), c);
-	if (!parsed->file || !add_file(parsed.get(), PROTOBUF_WRAPPER_FILE, PROTOBUF_WRAPPER_TEXT, c))
+	parsed->file = protobuf_add_definition(&parsed->pool, definition, c, nullptr);
+	if (!parsed->file ||
+	    !protobuf_add_file(&parsed->pool, PROTOBUF_WRAPPER_FILE, PROTOBUF_WRAPPER_TEXT, c, nullptr))
 		return nullptr;
 	parsed->by_name = sort_messages(parsed->file);
 	parsed->chosen = find_message(parsed.get(), message);
@@ -488,4 +335,5 @@ bool encode_protobuf(void *schema, struct conversion *c)
 } // namespace
 
 const struct format protobuf_format = { "PROTOBUF", load_protobuf, decode_protobuf, encode_protobuf,
-					take_variant, describe_protobuf, write_protobuf_row };
+					take_variant, describe_protobuf, write_protobuf_row, store_protobuf,
+					compare_protobuf };

@@ -7,10 +7,19 @@
 #define PROTO3 "syntax = \"proto3\"; "
 #define GOOGLE_TYPE PROTO3 "package google.type; "
 #define IMPORT(name) "import \"google/protobuf/" name ".proto\"; "
+#define META(kind, name) "extend google.protobuf." kind "Options { Meta " name "_meta = 1088; } "
 
 static const struct {
 	const char *name, *text;
 } files[] = {
+	{ "confluent/meta.proto", PROTO3 "package confluent; " IMPORT("descriptor")
+	  "message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; "
+	  "repeated Rule rules = 4; } "
+	  "message Rule { string name = 1; string doc = 2; string expr = 3; string sql = 4; } "
+	  META("File", "file") META("Message", "message") META("Field", "field") META("Enum", "enum")
+	  META("EnumValue", "enum_value") },
+	{ "confluent/type/variant.proto", PROTO3 "package confluent.type; "
+						 "message Variant { bytes metadata = 1; bytes value = 2; }" },
 	{ "confluent/type/decimal.proto", PROTO3 "package confluent.type; "
 	  "message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }" },
 	{ "google/type/calendar_period.proto", GOOGLE_TYPE

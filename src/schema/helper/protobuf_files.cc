@@ -1,0 +1,204 @@
+/* protobuf_files.cc - see protobuf_files.hh. */
+#include "schema/helper/protobuf_files.hh"
+
+#include <google/protobuf/compiler/parser.h>
+#include <google/protobuf/io/tokenizer.h>
+#include <google/protobuf/io/zero_copy_stream_impl_lite.h>
+
+#if HAS_ABSEIL
+#include <absl/log/globals.h>
+#endif
+
+extern "C" {
+#include "schema/helper/protobuf_imports.h"
+}
+
+/* NOLINTBEGIN(misc-no-recursion): libprotobuf limits the depth of a descriptor, and built-in files import few others */
+
+namespace {
+
+namespace pb = google::protobuf;
+
+#if HAS_ABSEIL
+#define ON_ERROR RecordError
+using error_text = absl::string_view;
+#else
+#define ON_ERROR AddError
+using error_text = const std::string &;
+#endif
+
+struct first_error : pb::io::ErrorCollector, pb::DescriptorPool::ErrorCollector {
+	std::string text;
+
+	void ON_ERROR(int line, int, error_text message) override
+	{
+		if (text.empty())
+			text = "line " + std::to_string(line + 1) + ": " + std::string(message);
+	}
+
+	void ON_ERROR(error_text, error_text element, const pb::Message *, ErrorLocation, error_text message) override
+	{
+		if (text.empty())
+			text = std::string(element) + ": " + std::string(message);
+	}
+};
+
+/* This includes the options of later releases of Protobuf. */
+bool is_custom(const pb::UninterpretedOption &option, const pb::Descriptor *options)
+{
+	if (option.name_size() == 0)
+		return false;
+	return option.name(0).is_extension() || !options->FindFieldByName(option.name(0).name_part());
+}
+
+/* Custom options do not change the encoding, and the files that define them are often not registered. */
+void remove_custom_options(pb::Message *message)
+{
+	const pb::Reflection *reflection = message->GetReflection();
+	std::vector<const pb::FieldDescriptor *> fields;
+
+	reflection->ListFields(*message, &fields);
+	for (const pb::FieldDescriptor *field : fields) {
+		if (!field->message_type())
+			continue;
+		if (!field->is_repeated())
+			remove_custom_options(reflection->MutableMessage(message, field));
+		for (int i = field->is_repeated() ? reflection->FieldSize(*message, field) : 0; i-- > 0;) {
+			pb::Message *element = reflection->MutableRepeatedMessage(message, field, i);
+			const auto *option = field->message_type() == pb::UninterpretedOption::descriptor() ?
+					     static_cast<const pb::UninterpretedOption *>(element) : nullptr;
+
+			if (!option) {
+				remove_custom_options(element);
+			} else if (is_custom(*option, message->GetDescriptor())) {
+				reflection->SwapElements(message, field, i, reflection->FieldSize(*message, field) - 1);
+				reflection->RemoveLast(message, field);
+			}
+		}
+	}
+}
+
+/* A registry has a schema as source text, or as a FileDescriptorProto in base64. */
+bool parse_file(const std::string &text, protobuf_source *ret, first_error *error)
+{
+	pb::io::ArrayInputStream input(text.data(), static_cast<int>(text.size()));
+	pb::io::Tokenizer tokenizer(&input, error);
+	pb::compiler::Parser parser;
+	std::string binary;
+
+	ret->is_descriptor = text.find_first_of(" ;{") == std::string::npos &&
+			     protobuf_strings::Base64Unescape(text, &binary) && ret->file.ParseFromString(binary);
+	if (ret->is_descriptor)
+		return true;
+	ret->file.Clear();
+	parser.RecordErrorsTo(error);
+	return parser.Parse(&tokenizer, &ret->file);
+}
+
+/* The files of google/protobuf are those of libprotobuf, even if a reference has the same name. */
+const pb::FileDescriptor *find_file(pb::DescriptorPool *pool, const std::string &name)
+{
+	const pb::FileDescriptor *found = pool->FindFileByName(name);
+	const pb::FileDescriptor *linked = found ? nullptr : pb::DescriptorPool::generated_pool()->FindFileByName(name);
+	pb::FileDescriptorProto copy;
+
+	if (!linked)
+		return found;
+	linked->CopyTo(&copy);
+	for (const std::string &dependency : copy.dependency())
+		find_file(pool, dependency);
+	return pool->BuildFile(copy);
+}
+
+bool find_import(pb::DescriptorPool *pool, const std::string &name, struct conversion *c)
+{
+	if (find_file(pool, name))
+		return true;
+	const char *text = protobuf_imports_find(name.c_str());
+
+	return text && protobuf_add_file(pool, name, text, c, nullptr);
+}
+
+/* An import that is missing matters only if one of its types is used. Returns their names. */
+std::string remove_missing_imports(pb::DescriptorPool *pool, pb::FileDescriptorProto *file, struct conversion *c)
+{
+	const auto names = file->dependency();
+	const auto public_indexes = file->public_dependency();
+	std::string missing;
+
+	file->clear_dependency();
+	file->clear_public_dependency();
+	file->clear_weak_dependency();
+	for (int i = 0; i < names.size(); i++) {
+		if (!find_import(pool, names[i], c)) {
+			missing += " " + names[i];
+			continue;
+		}
+		for (int index : public_indexes)
+			if (index == i)
+				file->add_public_dependency(file->dependency_size());
+		file->add_dependency(names[i]);
+	}
+	return missing;
+}
+
+} // namespace
+
+const pb::FileDescriptor *protobuf_add_file(pb::DescriptorPool *pool, const std::string &name, const std::string &text,
+					    struct conversion *c, protobuf_source *ret_source)
+{
+	const pb::FileDescriptor *built = find_file(pool, name);
+	protobuf_source source;
+	first_error error, ignored;
+	std::string missing;
+
+	if (!built && parse_file(text, &source, &error)) {
+		source.file.set_name(name);
+		source.file.clear_source_code_info();
+		if (ret_source)
+			*ret_source = source;
+		missing = remove_missing_imports(pool, &source.file, c);
+		built = ret_source ? pool->BuildFileCollectingErrors(source.file, &ignored) : nullptr;
+		if (!built) {
+			remove_custom_options(&source.file);
+			built = pool->BuildFileCollectingErrors(source.file, &error);
+		}
+	}
+	if (!built)
+		format_fail(c, "%s%s%s%s%s", name.c_str(), name.empty() ? "" : ": ", error.text.c_str(),
+			    missing.empty() ? "" : " These imports were not found:", missing.c_str());
+	return built;
+}
+
+/* NOLINTEND(misc-no-recursion) */
+
+std::string protobuf_get_text(const json_t *object, const char *key)
+{
+	const char *text = json_string_value(json_object_get(object, key));
+
+	return text ? text : "";
+}
+
+const pb::FileDescriptor *protobuf_add_definition(pb::DescriptorPool *pool, const json_t *definition,
+						  struct conversion *c, protobuf_source *ret_source)
+{
+	const json_t *references = json_object_get(definition, "references");
+
+#if HAS_ABSEIL
+	absl::SetMinLogLevel(absl::LogSeverityAtLeast::kInfinity);
+#else
+	pb::SetLogHandler(nullptr);
+#endif
+	for (size_t i = 0; i < json_array_size(references); i++) {
+		const json_t *reference = json_array_get(references, i);
+		const std::string name = protobuf_get_text(reference, "name");
+
+		if (name.empty()) {	/* It would take the place of the schema itself. */
+			format_fail(c, "a reference has no name");
+			return nullptr;
+		}
+		if (!protobuf_add_file(pool, name, protobuf_get_text(reference, "schema"), c, nullptr))
+			return nullptr;
+	}
+	return protobuf_add_file(pool, "", protobuf_get_text(definition, "schema"), c, ret_source);
+}
