@@ -29,6 +29,8 @@ struct kc {
 	struct net *net;
 	struct kafka_cluster *cluster;
 	struct client_config config;
+	bool borrows_config;	/* kc_open_second() */
+	char *bootstrap;
 	struct kafka_storage storage;
 	int timeout_ms;
 	uint32_t work_ms;	/* kc_allow_for_work() */
@@ -236,6 +238,11 @@ bool kc_again(struct kc *k, int err, int16_t code)
 	return true;
 }
 
+void kc_try_next_broker(struct kc *k)
+{
+	kafka_cluster_try_next_broker(k->cluster);
+}
+
 void kc_until(struct kc *k, const volatile sig_atomic_t *ended)
 {
 	k->ended = ended;
@@ -313,12 +320,14 @@ static int reach_any_broker(struct kc *k)
 	return err;
 }
 
-static void start_client(struct kc *k, const char *bootstrap)
+/* Logins use and change `config`. */
+static void start_client(struct kc *k, struct client_config *config, const char *bootstrap)
 {
 	static const struct kafka_client_security security = { get_tls, get_credential, NULL };
 
 	k->next = opened;
 	opened = k;
+	k->bootstrap = mem_strdup(bootstrap, strlen(bootstrap));
 	log_os_least("error");		/* a refused connection is reported here, and not in a log line */
 	arena_init(&k->storage.arena, 64 << 10, 1u << 30);
 	k->wakeup = (struct loop_timer){ .fire = on_wakeup, .user = k };
@@ -329,8 +338,18 @@ static void start_client(struct kc *k, const char *bootstrap)
 	net_os_patience(k->net, (uint64_t)k->timeout_ms + 1000, (uint64_t)k->timeout_ms + 1000);
 	k->cluster = kafka_cluster_new(&(struct kafka_client_options){
 		k->net, loop_os_port(k->loop), clock_os(), k->config.client_id ? k->config.client_id : CLIENT_ID,
-		RESPONSE_BYTES_MAX, &security, &k->config }, str_of(bootstrap));
+		RESPONSE_BYTES_MAX, &security, config }, str_of(bootstrap));
 	kafka_cluster_check_identities(k->cluster);
+}
+
+struct kc *kc_open_second(struct kc *k)
+{
+	struct kc *second = mem_alloc(sizeof *second);
+
+	*second = (struct kc){ .config = k->config, .borrows_config = true, .timeout_ms = k->timeout_ms };
+	second->config.client_id = NULL;
+	start_client(second, &k->config, k->bootstrap);
+	return second;
 }
 
 struct kc *kc_open_with_config(const struct cli *c, const struct client_config *config)
@@ -343,7 +362,7 @@ struct kc *kc_open_with_config(const struct cli *c, const struct client_config *
 	const char *bootstrap = client_config_bootstrap(&k->config, c, env && *env ? env : "127.0.0.1:9092");
 
 	name_cluster_if_destructive(k, c, bootstrap);
-	start_client(k, bootstrap);
+	start_client(k, &k->config, bootstrap);
 	if (k->config.through_control_plane)
 		return k;
 	int err = reach_any_broker(k);
@@ -388,7 +407,7 @@ struct kc *kc_open_waiting(const struct client_config *config, int timeout_ms, i
 
 	k->config = *config;
 	k->timeout_ms = timeout_ms;
-	start_client(k, k->config.bootstrap);
+	start_client(k, &k->config, k->config.bootstrap);
 	int err = reach_any_broker(k);
 
 	while (err != OK && err != E_PERM && now_ms() - began_ms < wait_ms) {
@@ -414,6 +433,9 @@ void kc_close(struct kc *k)
 	if (k->storage.frame)
 		k->net->calls->frame_free(k->net, k->storage.frame);
 	arena_release(&k->storage.arena);
+	mem_free(k->bootstrap);
+	if (k->borrows_config)
+		return;
 	access_requests_free(k->config.through_control_plane);
 	client_config_release(&k->config);
 }

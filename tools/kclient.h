@@ -50,6 +50,11 @@ struct kc *kc_open_for_access(const struct cli *c);
  * while no broker accepts the connection.
  */
 struct kc *kc_open_waiting(const struct client_config *config, int timeout_ms, int64_t wait_ms);
+/*
+ * A further client of k's cluster with the command's own client id, for calls while a response of k is in use. It
+ * connects at its first call, and must be closed before k.
+ */
+struct kc *kc_open_second(struct kc *k);
 void kc_close(struct kc *k);
 const struct client_config *kc_config(const struct kc *k);
 /* From now on an answer may take so much longer than --timeout: the broker works on it. */
@@ -88,6 +93,8 @@ bool kc_again(struct kc *k, int err, int16_t code);
  * CLI_OK. NULL: no more. */
 void kc_until(struct kc *k, const volatile sig_atomic_t *ended);
 
+/* Makes KC_ANY another broker. */
+void kc_try_next_broker(struct kc *k);
 /* As Metadata last reported it, or KC_ANY. */
 int32_t kc_leader(const struct kc *k, const char *topic, int32_t partition);
 /* Metadata of one topic, or of all if it is NULL. */

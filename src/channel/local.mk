@@ -14,7 +14,7 @@ src_channel_libchannel_a_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS)
 
 sbin_PROGRAMS += moldau-channel
 moldau_channel_SOURCES = tools/channel/main.c tools/channel/kafka_source.c tools/channel/kafka_source.h \
-	tools/channel/kafka_source_in.h tools/channel/kafka_fetch.c tools/channel/kafka_group.c \
+	tools/channel/kafka_source_in.h tools/channel/kafka_fetch.c tools/channel/kafka_group.c tools/channel/kafka_registry.c \
 	tools/channel/status_server.c tools/channel/status_server.h \
 	tools/client_config.c tools/cli.c tools/printable.c tools/profile/aws_settings.c
 moldau_channel_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS)

@@ -41,7 +41,7 @@ struct console *console_open(const struct console_options *options, struct api_s
 	console->gateway.options = &console->options;
 	console->gateway.remotes = remotes_open(&console->options);
 	console->sampler = sampler_open(&console->options, console->gateway.remotes);
-	console->gateway.decoders = decoders_open(&console->options);
+	console->gateway.decoders = decoders_open(&console->options, console->gateway.remotes);
 	return console;
 }
 

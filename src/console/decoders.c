@@ -4,9 +4,12 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "control/registries.h"
+#include "control/attached.h"
+#include "control/schemas/own_registry.h"
+#include "control/schemas/registries.h"
 #include "control/store/records.h"
 #include "os/work_os.h"
+#include "wire/health_gen.h"
 
 #define JOBS_MAX 64			/* of one cluster */
 #define IDLE_MS 60000
@@ -23,6 +26,7 @@ struct decoder {			/* kept for another registry when it is idle, since threads d
 
 struct decoders {
 	const struct console_options *options;
+	struct remotes *remotes;
 	struct decoder *first;
 	json_t *no_registry;		/* stands for the record of the clusters that have none */
 	struct loop_timer sweep;
@@ -44,13 +48,46 @@ static void on_sweep(struct loop_timer *timer)
 	}
 }
 
-struct decoders *decoders_open(const struct console_options *options)
+struct decoders *decoders_open(const struct console_options *options, struct remotes *remotes)
 {
 	struct decoders *decoders = mem_alloc(sizeof *decoders);
 
-	*decoders = (struct decoders){ options, .no_registry = json_object(),
+	*decoders = (struct decoders){ options, remotes, .no_registry = json_object(),
 				       .sweep = { .fire = on_sweep, .user = decoders } };
 	return decoders;
+}
+
+json_t *decoders_find_registry(const struct decoders *decoders, const char *cluster)
+{
+	const struct control *control = decoders->options->control;
+	json_t *record = registries_choose(control, cluster), *attached = attached_find(control, cluster);
+
+	if (record || !attached || !remotes_advertises(decoders->remotes, attached, KAFKA_CALL_REGISTRY))
+		return record;
+	return own_registry_get_record(control, cluster);
+}
+
+static void on_remote_result(void *ctx, const struct kafka_result *result)
+{
+	own_registry_end_call(ctx, result->response, "no broker has responded");
+}
+
+static void send_remote(void *ctx, json_t *attached, const struct kafka_request *request,
+			struct own_registry_call *call)
+{
+	const struct remote_request remote = { .broker = KAFKA_NO_NODE, .request = *request,
+					       .on_done = on_remote_result, .ctx = call };
+	char why[CONTROL_WHY_BYTES];
+
+	if (!remotes_call(ctx, attached, &remote, why))
+		own_registry_end_call(call, NULL, why);
+}
+
+static struct registry *open_registry(const struct decoders *decoders, json_t *record, char *why)
+{
+	if (own_registry_is_record(record))
+		return own_registry_open(decoders->options->control, record, send_remote, decoders->remotes);
+	return registries_open(record, why);
 }
 
 /* The cluster's own decoder if that has no job, or a free one, or a new one. */
@@ -81,7 +118,7 @@ static struct decoder *find_or_add_decoder(struct decoders *decoders, json_t *re
 		decoder = decoder->next;
 	if (decoder)
 		return decoder;
-	if (record != decoders->no_registry && !(registry = registries_open(record, why)))
+	if (record != decoders->no_registry && !(registry = open_registry(decoders, record, why)))
 		return NULL;
 	decoder = find_unused(decoders, record);
 	serde_release(&decoder->serde);

@@ -7,7 +7,7 @@
 #ifndef CONSOLE_DECODERS_H
 #define CONSOLE_DECODERS_H
 
-#include "console/environment.h"
+#include "console/remote.h"
 #include "io/work.h"
 #include "schema/serde.h"
 
@@ -19,10 +19,14 @@ struct decoder_job {			/* embedded by the caller */
 	void *ctx;
 };
 
-/* The options must outlive it. */
-struct decoders *decoders_open(const struct console_options *options);
-/* record: of control/registries.h, or NULL for work without one. Returns false, with why (SCHEMA_WHY_BYTES), if the job
- * will not be run. */
+/* The options and the remotes must outlive it. */
+struct decoders *decoders_open(const struct console_options *options, struct remotes *remotes);
+/* The record of the registry that was set for the cluster, or else of its own, or NULL. */
+json_t *decoders_find_registry(const struct decoders *decoders, const char *cluster);
+/*
+ * record: from decoders_find_registry(), or NULL for work without one. Returns false, with why (SCHEMA_WHY_BYTES), if
+ * the job will not be run.
+ */
 bool decoders_submit(struct decoders *decoders, json_t *record, struct decoder_job *job, char *why);
 
 #endif

@@ -9,7 +9,7 @@
 #include "console/access.h"
 #include "console/link.h"
 #include "console/response.h"
-#include "control/registries.h"
+#include "control/schemas/registries.h"
 #include "control/settings.h"
 #include "json/record.h"
 

@@ -329,7 +329,7 @@ static void on_result(struct gateway_call *call, int64_t broker, const struct ka
 	bool decodes = result->response && type->key == KAFKA_FETCH &&
 		       !json_is_true(record_get(call->input, "options.raw"));
 	json_t *registry =
-		decodes ? registries_find(call->gateway->options->control, record_text(call->input, "cluster")) : NULL;
+		decodes ? decoders_find_registry(call->gateway->decoders, record_text(call->input, "cluster")) : NULL;
 
 	(void)broker;
 	if (registry || (result->response && type->key == KAFKA_FETCH && records_may_take_long(call->input))) {

@@ -25,6 +25,7 @@ CONSOLE_PAGE = $(srcdir)/%D%/page/index.html $(srcdir)/%D%/page/logo.svg $(srcdi
 	$(srcdir)/%D%/page/clients.js $(srcdir)/%D%/page/traffic.js $(srcdir)/%D%/page/schema-file.js \
 	$(srcdir)/%D%/page/balance.js $(srcdir)/%D%/page/moves.js \
 	$(srcdir)/%D%/page/brokers.js $(srcdir)/%D%/page/produce.js $(srcdir)/%D%/page/schemas.js \
+	$(srcdir)/%D%/page/schema-diff.js \
 	$(srcdir)/%D%/page/highlight.js $(srcdir)/%D%/page/backups.js \
 	$(srcdir)/%D%/page/empty-topic.js $(srcdir)/%D%/page/nodes.js $(srcdir)/%D%/page/quotas.js \
 	$(srcdir)/%D%/page/retention.js $(srcdir)/%D%/page/transactions.js

@@ -155,6 +155,14 @@ bool remotes_call(struct remotes *remotes, json_t *record, const struct remote_r
 	return true;
 }
 
+bool remotes_advertises(const struct remotes *remotes, const json_t *record, int16_t key)
+{
+	for (const struct remote *remote = remotes->first; remote; remote = remote->next)
+		if (remote->record == record)
+			return kafka_cluster_version(remote->reader, key) >= 0;
+	return false;
+}
+
 struct remotes *remotes_open(const struct console_options *options)
 {
 	struct remotes *remotes = mem_alloc(sizeof *remotes);

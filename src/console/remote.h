@@ -25,5 +25,7 @@ struct remote_request {
 struct remotes *remotes_open(const struct console_options *options);
 /* One attempt. Returns false, with the reason in why (CONTROL_WHY_BYTES), if on_done() will not be called. */
 bool remotes_call(struct remotes *remotes, json_t *record, const struct remote_request *request, char *why);
+/* Whether the broker that was reached last has this API. Nothing is known before a read has had its response. */
+bool remotes_advertises(const struct remotes *remotes, const json_t *record, int16_t key);
 
 #endif

@@ -7,12 +7,15 @@
 #include "console/access.h"
 #include "console/response.h"
 #include "console/source.h"
+#include "control/listeners.h"
+#include "control/schemas/own_registry.h"
 #include "control/security/audit.h"
 #include "control/store/records.h"
 #include "json/wire_json.h"
 #include "schema/primitive.h"
 
 #define DESCRIBE_ACTION "kafka-cluster:DescribeCluster"
+#define PROBE_TIMEOUT_MS 3000
 
 typedef json_t *schema_call_fn(struct serde *serde, const json_t *input, char *why);
 
@@ -22,7 +25,15 @@ struct schema_call {
 	struct http_exchange *exchange;
 	json_t *input, *output;		/* output NULL: it has failed */
 	char why[SCHEMA_WHY_BYTES];
+	struct gateway *gateway;
+	struct access access;		/* its strings are in `input` */
+	bool is_own;
 };
+
+static const struct access_rule read_rule = { "kafka-cluster:ReadData", "topic", NULL };
+static const struct access_rule write_rule = { "kafka-cluster:WriteData", "topic", NULL };
+
+/* ---- on the decoder's thread ---- */
 
 static json_t *list_subjects(struct serde *serde, const json_t *input, char *why)
 {
@@ -30,13 +41,29 @@ static json_t *list_subjects(struct serde *serde, const json_t *input, char *why
 	return json_pack("{s:o}", "subjects", registry_list_subjects(serde->registry, why));
 }
 
+/* The highest of the versions below this one, or 0. */
+static json_int_t find_previous(const json_t *versions, json_int_t version)
+{
+	json_int_t previous = 0;
+
+	for (size_t i = 0; i < json_array_size(versions); i++) {
+		json_int_t other = json_integer_value(json_array_get(versions, i));
+
+		if (other < version && other > previous)
+			previous = other;
+	}
+	return previous;
+}
+
 static json_t *get_version(struct serde *serde, const json_t *input, char *why)
 {
 	const char *subject = record_text(input, "subject");
 	json_t *schema = registry_get_version(serde->registry, subject, record_int(input, "version"), why);
+	json_t *versions = schema ? registry_list_versions(serde->registry, subject, why) : NULL;
+	json_int_t previous = find_previous(versions, record_int(schema, "version"));
+	json_t *older = previous > 0 ? registry_get_version(serde->registry, subject, previous, why) : NULL;
 
-	return json_pack("{s:o, s:o}", "schema", schema,
-			 "versions", schema ? registry_list_versions(serde->registry, subject, why) : NULL);
+	return json_pack("{s:o, s:o, s:o*}", "schema", schema, "versions", versions, "previous", older);
 }
 
 /* Not every registry tells which subjects have a schema. */
@@ -70,10 +97,40 @@ static json_t *encode_json(struct serde *serde, const json_t *input, char *why)
 	return output;
 }
 
+static json_t *register_version(struct serde *serde, const json_t *input, char *why)
+{
+	const char *subject = record_text(input, "subject");
+	const json_t *proposal = json_object_get(input, "proposal");
+	json_t *result = registry_register(serde->registry, subject, proposal, why);
+	char ignored[SCHEMA_WHY_BYTES];
+
+	if (result || !registry_has_refused_as_incompatible(serde->registry))
+		return result;
+	json_t *verdict = registry_check(serde->registry, subject, proposal, ignored);
+
+	if (json_array_size(json_object_get(verdict, "reasons")) > 0)
+		return verdict;
+	json_decref(verdict);
+	return NULL;
+}
+
 static schema_call_fn *find_call(const char *name)
 {
-	return strcmp(name, "subjects") == 0 ? list_subjects : strcmp(name, "version") == 0 ? get_version :
-	       strcmp(name, "id") == 0 ? get_by_id : strcmp(name, "encode") == 0 ? encode_json : NULL;
+	static const struct {
+		const char *name;
+		schema_call_fn *run;
+	} calls[] = {
+		{ "subjects", list_subjects },
+		{ "version", get_version },
+		{ "id", get_by_id },
+		{ "encode", encode_json },
+		{ "register", register_version },
+	};
+
+	for (size_t i = 0; i < sizeof calls / sizeof *calls; i++)
+		if (strcmp(calls[i].name, name) == 0)
+			return calls[i].run;
+	return NULL;
 }
 
 static void run_call(void *ctx, struct serde *serde)
@@ -83,48 +140,205 @@ static void run_call(void *ctx, struct serde *serde)
 	call->output = call->run(serde, call->input, call->why);
 }
 
-static void finish_call(void *ctx)
-{
-	struct schema_call *call = ctx;
+/* ---- permissions ---- */
 
-	if (call->output)
-		response_send_json(call->exchange, 200, call->output, NULL);
-	else
-		response_fail(call->exchange, 200, "%s", call->why);
+/* A subject belongs to the topic before its last dash. Without a dash, it counts as a topic of its own name. */
+static struct str find_topic(const char *subject)
+{
+	const char *dash = strrchr(subject, '-');
+
+	return dash ? (struct str){ subject, (int32_t)(dash - subject) } : str_of(subject);
+}
+
+static bool may_write(const struct access *access, const char *subject)
+{
+	return access_allows_name(access, &write_rule, find_topic(subject));
+}
+
+static bool may_read(const struct access *access, const char *subject)
+{
+	if (!strchr(subject, '-') || may_write(access, subject))
+		return true;
+	if (access_allows_name(access, &read_rule, find_topic(subject)))
+		return true;
+	return access_allows_name(access, &read_rule, STR("_schemas"));
+}
+
+/* Removes the names, or the objects with a `subject`, that the key may not read. */
+static void keep_readable(const struct access *access, json_t *holder, const char *member)
+{
+	json_t *kept = json_array(), *element;
+	size_t i;
+
+	json_array_foreach(json_object_get(holder, member), i, element)
+		if (may_read(access, json_is_string(element) ? json_string_value(element) :
+							       record_text(element, "subject")))
+			json_array_append(kept, element);
+	json_object_set_new(holder, member, kept);
+}
+
+/* Returns false if nothing of the output may be shown. */
+static bool filter_output(struct schema_call *call)
+{
+	if (call->run == list_subjects)
+		keep_readable(&call->access, call->output, "subjects");
+	if (call->run != get_by_id)
+		return true;
+	keep_readable(&call->access, call->output, "uses");
+	return json_array_size(json_object_get(call->output, "uses")) > 0;
+}
+
+/* The first subject of the call that the key may not use, or NULL. */
+static const char *find_forbidden_subject(const struct schema_call *call)
+{
+	const char *subject = record_text(call->input, "subject");
+	json_t *reference;
+	size_t i;
+
+	if (call->run == list_subjects || call->run == get_by_id)
+		return NULL;
+	if (call->run != register_version)
+		return may_read(&call->access, subject) ? NULL : subject;
+	if (!may_write(&call->access, subject))
+		return subject;
+	json_array_foreach(record_get(call->input, "proposal.references"), i, reference)
+		if (!may_read(&call->access, record_text(reference, "subject")))
+			return record_text(reference, "subject");
+	return NULL;
+}
+
+static void audit_call(const struct schema_call *call, enum audit_kind kind, const char *error)
+{
+	bool registers = call->run == register_version;
+	json_t *detail = registers ? json_pack("{s:s}", "subject", record_text(call->input, "subject")) : NULL;
+
+	audit_record(call->gateway->options->control, &(struct audit_event){
+		.kind = kind, .caller = &call->access.caller, .via = "console",
+		.action = registers ? "RegisterSchema" : "ReadSchemas", .resource = call->access.cluster_arn,
+		.cluster = call->access.cluster_arn, .detail = detail, .error = error });
+	json_decref(detail);
+}
+
+/* If not, why (CONTROL_WHY_BYTES) has the reason. */
+static bool is_allowed(struct schema_call *call, char *why)
+{
+	static const struct access_rule connect = { "kafka-cluster:Connect", NULL, NULL };
+	static const struct access_rule describe = { DESCRIBE_ACTION, NULL, NULL };
+
+	if (!access_check(&call->access, &connect, NULL, why))
+		return false;
+	if (!call->run)
+		return true;
+	if (!access_check(&call->access, &describe, NULL, why))
+		return false;
+	const char *forbidden = call->is_own ? find_forbidden_subject(call) : NULL;
+
+	if (forbidden)
+		(void)snprintf(why, CONTROL_WHY_BYTES,
+			       "The policy of this access key does not allow this on the topic of the subject %.200s.",
+			       forbidden);
+	return !forbidden;
+}
+
+/* ---- in the loop ---- */
+
+static void free_call(struct schema_call *call)
+{
+	json_decref(call->output);
 	json_decref(call->input);
 	mem_free(call);
 }
 
-static void start_call(struct gateway *gateway, json_t *registry, const json_t *input, struct http_exchange *exchange)
+static void finish_call(void *ctx)
 {
-	struct schema_call *call = mem_alloc(sizeof *call);
+	struct schema_call *call = ctx;
 
-	*call = (struct schema_call){ { .run = run_call, .on_done = finish_call, .ctx = call },
-				      find_call(record_text(input, "call")), exchange, .input = json_deep_copy(input) };
-	if (!decoders_submit(gateway->decoders, registry, &call->job, call->why))
-		finish_call(call);
+	if (call->run == register_version)
+		audit_call(call, AUDIT_CHANGE, json_object_get(call->output, "id") ? NULL : "Failed");
+	if (!call->output)
+		response_fail(call->exchange, 200, "%s", call->why);
+	else if (call->is_own && !filter_output(call))
+		response_fail(call->exchange, 403, "This access key may read no subject that has this schema.");
+	else
+		response_send_json(call->exchange, 200, json_incref(call->output), NULL);
+	free_call(call);
 }
 
-static json_t *render_settings(const json_t *registry, const struct access *access)
+/* Where serializers reach a cluster's own registry. That is not known of an attached cluster. */
+static json_t *format_own_url(const struct console_options *options, const char *name)
 {
-	return json_pack("{s:O*, s:O*, s:b}", "url", registry_json_url(registry),
-			 "username", registry_get_username(registry),
-			 "mayDescribeCluster", access_allows(access, DESCRIBE_ACTION));
+	struct source source;
+
+	if (!source_find(options, name, &source) || source.attached)
+		return NULL;
+	if (source.cluster)
+		return listeners_format_registry_urls(source.cluster);
+	return record_string(options->control->channels.dev_registry);
 }
 
-static bool is_allowed(struct control *control, struct access *access, bool reads_registry, char *why)
+static void send_settings(struct schema_call *call)
 {
-	static const struct access_rule connect = { "kafka-cluster:Connect", NULL, NULL };
-	static const struct access_rule describe = { DESCRIBE_ACTION, NULL, NULL };
-	bool allowed = access_check(access, &connect, NULL, why) &&
-		       (!reads_registry || access_check(access, &describe, NULL, why));
+	const char *cluster = record_text(call->input, "cluster");
+	const json_t *registry = decoders_find_registry(call->gateway->decoders, cluster);
+	bool is_own = own_registry_is_record(registry);
+	json_t *url = is_own ? format_own_url(call->gateway->options, cluster) :
+			       json_incref(registry_json_url(registry));
 
-	if (reads_registry || !allowed)
-		audit_record(control, &(struct audit_event){
-			.kind = allowed ? AUDIT_HARMLESS_READ : AUDIT_ACCESS, .caller = &access->caller,
-			.via = "console", .action = "ReadSchemas", .resource = access->cluster_arn,
-			.cluster = access->cluster_arn, .error = allowed ? NULL : "AccessDeniedException" });
-	return allowed;
+	response_send_json(call->exchange, 200,
+			   json_pack("{s:b, s:b, s:o*, s:O*, s:b}", "exists", registry != NULL, "isOwn", is_own,
+				     "url", url, "username", registry_get_username(registry),
+				     "mayDescribeCluster", access_allows(&call->access, DESCRIBE_ACTION)),
+			   NULL);
+	free_call(call);
+}
+
+static void on_probed(void *ctx, const struct kafka_result *result)
+{
+	(void)result;
+	send_settings(ctx);
+}
+
+/* Only its brokers can say whether an attached cluster runs a registry, and they do so when they are connected to. */
+static void probe_and_send_settings(struct schema_call *call, json_t *attached)
+{
+	const struct remote_request probe = { .broker = KAFKA_NO_NODE, .request = { .timeout_ms = PROBE_TIMEOUT_MS },
+					      .on_done = on_probed, .ctx = call };
+	char why[CONTROL_WHY_BYTES];
+
+	if (!remotes_call(call->gateway->remotes, attached, &probe, why))
+		send_settings(call);
+}
+
+/* Returns false after responding. Otherwise the call frees itself. */
+static bool start_call(struct schema_call *call, const struct source *source)
+{
+	json_t *registry = decoders_find_registry(call->gateway->decoders, record_text(call->input, "cluster"));
+	char why[CONTROL_WHY_BYTES];
+
+	call->is_own = own_registry_is_record(registry);
+	if (!is_allowed(call, why)) {
+		audit_call(call, AUDIT_ACCESS, "AccessDeniedException");
+		response_fail(call->exchange, 403, "%s", why);
+		return false;
+	}
+	if (!call->run) {
+		if (source->attached && !registry)
+			probe_and_send_settings(call, source->attached);
+		else
+			send_settings(call);
+		return true;
+	}
+	if (call->run != register_version)
+		audit_call(call, AUDIT_HARMLESS_READ, NULL);
+	if (!registry)
+		response_fail(call->exchange, 200, "No schema registry is set for this cluster.");
+	else if (call->run == register_version && !call->is_own)
+		response_fail(call->exchange, 400, "The console registers schemas only in a cluster's own registry.");
+	else if (!decoders_submit(call->gateway->decoders, registry, &call->job, call->why))
+		response_fail(call->exchange, 200, "%s", call->why);
+	else
+		return true;
+	return false;
 }
 
 void schemas_handle(struct gateway *gateway, const char *key, const struct http_request *request,
@@ -132,23 +346,25 @@ void schemas_handle(struct gateway *gateway, const char *key, const struct http_
 {
 	json_t *input = json_loadb(request->body, request->body_len, 0, NULL);
 	const char *cluster = record_text(input, "cluster"), *name = record_text(input, "call");
-	json_t *registry = registries_find(gateway->options->control, cluster);
+	struct schema_call *call = mem_alloc(sizeof *call);
 	struct source source;
-	struct access access = { gateway->options->control, caller_of_request(request, key),
-				 .cluster_arn = source.arn };
-	char why[CONTROL_WHY_BYTES];
 
-	if (!find_call(name) && strcmp(name, "settings") != 0)
+	*call = (struct schema_call){ .job = { .run = run_call, .on_done = finish_call, .ctx = call },
+				      .run = find_call(name),
+				      .exchange = exchange,
+				      .input = input,
+				      .gateway = gateway };
+	if (!call->run && strcmp(name, "settings") != 0) {
 		response_fail(exchange, 400, "The body must be a JSON object whose member \"call\" names a call.");
-	else if (!source_find(gateway->options, cluster, &source))
+	} else if (!source_find(gateway->options, cluster, &source)) {
 		response_fail(exchange, 200, "The cluster %.100s does not exist.", cluster);
-	else if (!is_allowed(gateway->options->control, &access, find_call(name) != NULL, why))
-		response_fail(exchange, 403, "%s", why);
-	else if (!find_call(name))
-		response_send_json(exchange, 200, render_settings(registry, &access), NULL);
-	else if (!registry)
-		response_fail(exchange, 200, "No schema registry is set for this cluster.");
-	else
-		start_call(gateway, registry, input, exchange);
-	json_decref(input);
+	} else {
+		json_object_update_new(input, json_pack("{s:s, s:s}", "key", key, "arn", source.arn));
+		call->access = (struct access){ gateway->options->control,
+						caller_of_request(request, record_text(input, "key")),
+						.cluster_arn = record_text(input, "arn") };
+		if (start_call(call, &source))
+			return;
+	}
+	free_call(call);
 }

@@ -9,7 +9,7 @@
 #include "client/kafka.h"
 #include "control/cluster.h"
 #include "console/environment.h"
-#include "control/registries.h"
+#include "control/schemas/registries.h"
 
 #define SOURCE_ARN_BYTES 256
 #define SOURCE_ANY_BROKER (-1)

@@ -10,7 +10,7 @@
 #include "base/str.h"
 #include "control/published.h"
 #include "control/security/certificates.h"
-#include "control/registries.h"
+#include "control/schemas/registries.h"
 #include "control/store/records.h"
 #include "control/store/store.h"
 

@@ -25,6 +25,7 @@ static const char *const allowed[] = {
 	"compression.",
 	"connections.max.idle.ms",
 	ADVERTISED_SETTING,
+	REGISTRY_SETTING,
 	"default.replication.factor",
 	"delete.topic.enable",
 	"disk.slow.ms",
@@ -154,6 +155,16 @@ static bool check_mapping_rules(const json_t *properties, char *why)
 	return true;
 }
 
+static int check_switch(const char *name, const char *value, char *why)
+{
+	bool is_on;
+
+	if (conf_parse_bool(str_of(value), &is_on))
+		return OK;
+	snprintf(why, CONTROL_WHY_BYTES, "%s must be true or false.", name);
+	return E_BAD;
+}
+
 bool configuration_check(json_t *properties, char *why)
 {
 	_Static_assert(CONF_ERR_BYTES <= CONTROL_WHY_BYTES, "a setting's error fits a message");
@@ -165,6 +176,8 @@ bool configuration_check(json_t *properties, char *why)
 	json_object_foreach(properties, name, value) {
 		if (strcmp(name, ADVERTISED_SETTING) == 0)
 			err = advertised_check_value(json_string_value(value), why) ? OK : E_BAD;
+		else if (strcmp(name, REGISTRY_SETTING) == 0)
+			err = check_switch(name, json_string_value(value), why);
 		else
 			err = conf_set(conf, str_of(name), str_of(json_string_value(value)), why);
 		if (err >= 0 && !is_allowed(name)) {

@@ -38,6 +38,7 @@ struct control_channels {		/* see channels/ */
 	struct loop_os *loop;
 	json_t *defaults;		/* channels/defaults.h; may be NULL */
 	const char *dev_brokers;	/* of `moldau dev`, which can have channels too; may be NULL */
+	const char *dev_registry;	/* the URL of their schema registry; NULL: they run none */
 	struct managed_channel *all;
 	struct transfer_pool *http;	/* NULL until it is needed, as is the next */
 	struct work_port *work;

@@ -27,6 +27,8 @@ const struct listener_type listener_types[LISTENER_N] = {
 	[LISTENER_REPLICATION] = { NODE_BROKER, PORT_REPLICATION, NULL, "REPLICATION", "SASL_SSL" },
 	[LISTENER_ZOOKEEPER] = { NODE_QUORUM, PORT_ZOOKEEPER, "zookeeperConnectString", NULL, NULL },
 	[LISTENER_ZOOKEEPER_TLS] = { NODE_QUORUM, PORT_ZOOKEEPER_TLS, "zookeeperConnectStringTls", NULL, NULL },
+	[LISTENER_REGISTRY] = { NODE_BROKER, PORT_REGISTRY, NULL, NULL, "http" },
+	[LISTENER_REGISTRY_TLS] = { NODE_BROKER, PORT_REGISTRY_TLS, NULL, NULL, "https" },
 };
 
 static bool has_scram(const json_t *spec)
@@ -108,7 +110,18 @@ bool listeners_encrypt_replication(const json_t *spec)
 	return !json_is_false(spec_get_in_cluster(spec));
 }
 
-/* ZooKeeper clients could read topic names and ACLs, so a cluster with any authentication has no port for them. */
+bool listeners_have_registry(const json_t *spec)
+{
+	const json_t *value = json_object_get(spec_get_server_properties(spec), REGISTRY_SETTING);
+	bool is_enabled = false;
+
+	return value && conf_parse_bool(str_of(json_string_value(value)), &is_enabled) && is_enabled;
+}
+
+/*
+ * ZooKeeper clients could read topic names and ACLs, so a cluster with any authentication has no port for them. The
+ * registry's clients send their passwords as they are, so such a cluster serves them only with TLS.
+ */
 bool listeners_is_open(const json_t *spec, enum listener_kind which)
 {
 	const char *mode = spec_get_client_broker(spec);
@@ -126,6 +139,8 @@ bool listeners_is_open(const json_t *spec, enum listener_kind which)
 		[LISTENER_REPLICATION] = true,
 		[LISTENER_ZOOKEEPER] = plaintext && anonymous && !listeners_authenticate(spec),
 		[LISTENER_ZOOKEEPER_TLS] = tls && anonymous && !listeners_authenticate(spec),
+		[LISTENER_REGISTRY] = listeners_have_registry(spec) && plaintext && !listeners_authenticate(spec),
+		[LISTENER_REGISTRY_TLS] = listeners_have_registry(spec) && tls,
 	};
 
 	return open[which];
@@ -179,6 +194,59 @@ static void add_public_settings(json_t *settings)
 	json_object_update_new(settings, copies);
 }
 
+json_t *listeners_format_registry(const struct node *node, bool is_in_pod)
+{
+	char address[CLUSTER_ADDRESS_BYTES];
+	json_t *holder = json_object();
+
+	for (enum listener_kind which = LISTENER_REGISTRY; which <= LISTENER_REGISTRY_TLS; which++) {
+		const struct listener_type *type = &listener_types[which];
+
+		if (!listeners_is_open(cluster_get_spec(node->cluster), which))
+			continue;
+		if (is_in_pod)
+			snprintf(address, sizeof address, ":%d", (int)type->port);
+		else
+			node_listen_address(node, type->port, address);
+		append_item(holder, "list", ",", json_sprintf("%s://%s", type->protocol, address));
+	}
+	json_t *list = json_incref(json_object_get(holder, "list"));
+
+	json_decref(holder);
+	return list;
+}
+
+json_t *listeners_format_registry_urls(const struct cluster *cluster)
+{
+	const json_t *spec = cluster_get_spec(cluster);
+	bool has_http = listeners_is_open(spec, LISTENER_REGISTRY);
+	enum listener_kind which = has_http ? LISTENER_REGISTRY : LISTENER_REGISTRY_TLS;
+
+	if (!listeners_is_open(spec, which))
+		return NULL;
+	json_t *addresses = cluster_connect_string(cluster, NODE_BROKER, listener_types[which].port);
+	json_t *rest = advertised_substitute(json_string_value(addresses), ",",
+					     has_http ? ",http://" : ",https://");
+	json_t *urls = json_sprintf("%s://%s", listener_types[which].protocol, json_string_value(rest));
+
+	json_decref(addresses);
+	json_decref(rest);
+	return urls;
+}
+
+/* It must show the certificate for clients, and not that of the replication listener. */
+static void add_registry_settings(const struct node *node, const json_t *spec, json_t *settings)
+{
+	if (!listeners_have_registry(spec))
+		return;
+	json_object_set_new(settings, "schema.registry.listeners", listeners_format_registry(node, false));
+	for (enum listener_kind which = LISTENER_TLS; which <= LISTENER_IAM; which++)
+		if (listeners_is_open(spec, which)) {
+			set_text(settings, "schema.registry.tls.listener.name", listener_types[which].name);
+			return;
+		}
+}
+
 static void add_broker_settings(const struct node *node, const json_t *spec, json_t *settings)
 {
 	char address[CLUSTER_ADDRESS_BYTES];
@@ -213,6 +281,7 @@ static void add_broker_settings(const struct node *node, const json_t *spec, jso
 		set_text(settings, "listener.name.client_iam.sasl.enabled.mechanisms", "AWS_MSK_IAM");
 	if (listeners_are_public(spec))
 		add_public_settings(settings);
+	add_registry_settings(node, spec, settings);
 }
 
 void listeners_add_settings(const struct node *node, json_t *settings)

@@ -7,11 +7,15 @@
 
 #include "control/cluster.h"
 
+#define REGISTRY_SETTING "schema.registry.enable"	/* of a configuration; brokers get its listeners instead */
+
 enum listener_kind {
 	LISTENER_PLAINTEXT, LISTENER_TLS, LISTENER_SCRAM, LISTENER_IAM,
 	LISTENER_PUBLIC_TLS, LISTENER_PUBLIC_SCRAM, LISTENER_PUBLIC_IAM,
 	LISTENER_REPLICATION,		/* for brokers and the control plane, which know the cluster's broker key */
 	LISTENER_ZOOKEEPER, LISTENER_ZOOKEEPER_TLS,
+	LISTENER_REGISTRY,
+	LISTENER_REGISTRY_TLS, /* the schema registry's REST API */
 	LISTENER_N,
 };
 
@@ -19,12 +23,13 @@ struct listener_type {
 	enum node_kind kind;
 	enum node_port port;
 	const char *member;		/* of its connect string in MSK's responses; NULL: none */
-	const char *name, *protocol;	/* in a broker's settings */
+	const char *name, *protocol;	/* in a broker's settings; the registry's have only a URL's scheme */
 };
 
 extern const struct listener_type listener_types[LISTENER_N];
 
 bool listeners_is_open(const json_t *spec, enum listener_kind which);
+bool listeners_have_registry(const json_t *spec);
 /* Whether the listeners that authenticate are also open to clients outside. */
 bool listeners_are_public(const json_t *spec);
 /* Whether the spec has public access, with or without effect. */
@@ -48,5 +53,9 @@ const char *listeners_find_warning(const json_t *spec);
 void listeners_add_settings(const struct node *node, json_t *settings);
 /* Adds the connect strings of the open listeners of this kind of node to a response. */
 void listeners_add_connect_strings(const struct cluster *cluster, enum node_kind kind, json_t *response);
+/* A new string: schema.registry.listeners for a broker, or NULL. With is_in_pod, it listens on all addresses. */
+json_t *listeners_format_registry(const struct node *node, bool is_in_pod);
+/* A new string: the URLs at which clients reach the cluster's own schema registry, with commas; or NULL. */
+json_t *listeners_format_registry_urls(const struct cluster *cluster);
 
 #endif

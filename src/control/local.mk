@@ -60,7 +60,8 @@ src_control_libcontrol_a_SOURCES += %D%/balancing/balancer.c %D%/balancing/balan
 	%D%/balancing/rules.c %D%/balancing/rules.h
 EXTRA_DIST += proto/control/load.def
 src_control_libcontrol_a_SOURCES += %D%/attached.c %D%/attached.h %D%/api/attached_clusters.c \
-	%D%/registries.c %D%/registries.h %D%/api/schema_registries.c
+	%D%/schemas/registries.c %D%/schemas/registries.h %D%/schemas/own_registry.c %D%/schemas/own_registry.h \
+	%D%/api/schema_registries.c
 src_control_libcontrol_a_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS)
 CONTROL_LIBS = src/control/libcontrol.a src/json/libjson.a src/channel/libchannel.a $(SCHEMA_LIBS) $(STORE_LIBS) $(TIER_FORMAT_LIBS) $(CLIENT_LIBS) $(CONTROLLER_LIBS) $(AUTH_LIBS) $(CONF_LIBS) $(OS_LIBS) src/ipc/libipc.a $(BASE_LIBS) \
 	$(JANSSON_LIBS)

@@ -701,7 +701,8 @@ static int run_daemon(struct daemon *d, char *why)
 		tiered_storage_start(d->tiered_storage, d->loop);
 	control->tiered_storage = d->tiered_storage;
 	control->channels = (struct control_channels){ d->loop, d->channel_defaults,
-						       .dev_brokers = d->options.dev_brokers };
+						       .dev_brokers = d->options.dev_brokers,
+						       .dev_registry = d->options.dev_registry };
 	configure_backups(d);
 	control->launcher = open_launcher(d, why);
 	if (!control->launcher || (!d->options.store && !start_store_server(d, why)))

@@ -57,6 +57,7 @@ static const struct setting {
 	{ "log-output", AT(log_output), "stderr", "stderr, syslog or the path of a file" },
 	{ "node-log-max-mib", AT(node_log_max_mib), "0", "the logs of local nodes are rotated at this size; 0: never" },
 	{ "dev-brokers", AT(dev_brokers), NULL, "HOST:PORT,... of the brokers of moldau dev, for the console" },
+	{ "dev-registry", AT(dev_registry), NULL, "the URL of their schema registry, if they run one" },
 	{ "dev-metrics-port", AT(dev_metrics_port), "0", "the port of their /metrics; 0: none" },
 	{ "console-cluster", AT(console_cluster), NULL, "the only cluster that the console shows; for moldau console" },
 	{ "store", AT(store), NULL, "HOST:PORT,... of a quorum that holds the state of several replicas" },

@@ -20,7 +20,7 @@ struct options {			/* a string is NULL if it is not set and has no default */
 	const char *start_afresh;	/* "true" or "false" */
 	const char *backup_key_is_generated;	/* "true" or "false" */
 	const char *stop_clusters_on_exit;	/* "true" or "false" */
-	const char *dev_brokers, *dev_metrics_port, *console_cluster;
+	const char *dev_brokers, *dev_metrics_port, *dev_registry, *console_cluster;
 	const char *store, *store_tls_certificate, *store_tls_key, *store_tls_ca, *replica_ip;
 	const char *launcher;		/* "local" or "kubernetes" */
 	const char *cgroup, *tiered_storage, *backup_interval_ms, *backup_key_file, *channel_defaults;

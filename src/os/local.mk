@@ -3,7 +3,7 @@ src_os_libos_a_SOURCES = %D%/loop_os.c %D%/loop_os.h %D%/clock_os.c %D%/clock_os
 	%D%/lock_os.c %D%/lock_os.h %D%/disk/disk_os.c %D%/disk/disk_os.h %D%/net/net_os.c %D%/net/net_os.h %D%/net/net_in_os.h %D%/net/net_open_os.c %D%/net/net_read_os.c %D%/net/net_guard_os.c %D%/net/net_name_os.c %D%/net/listen_os.c %D%/net/listen_os.h %D%/net/frames_os.c %D%/net/frames_os.h \
 	%D%/shm_os.c %D%/shm_os.h \
 	%D%/watchdog_os.c %D%/watchdog_os.h \
-	%D%/log_os.c %D%/log_os.h %D%/proc_os.c %D%/proc_os.h %D%/priv_os.c %D%/priv_os.h %D%/work_os.c %D%/work_os.h %D%/crypto/hash_os.c %D%/crypto/hash_os.h %D%/crypto/tls_os.c %D%/crypto/tls_os.h %D%/crypto/cert_os.c %D%/crypto/cert_os.h
+	%D%/log_os.c %D%/log_os.h %D%/proc_os.c %D%/proc_os.h %D%/priv_os.c %D%/priv_os.h %D%/work_os.c %D%/work_os.h %D%/errand_os.c %D%/errand_os.h %D%/crypto/hash_os.c %D%/crypto/hash_os.h %D%/crypto/tls_os.c %D%/crypto/tls_os.h %D%/crypto/cert_os.c %D%/crypto/cert_os.h
 src_os_libos_a_SOURCES += %D%/limit_os.c %D%/limit_os.h %D%/disk/disk_bytes_os.c %D%/disk/disk_bytes_os.h \
 	%D%/disk/disk_probe_os.c %D%/disk/disk_probe_os.h %D%/disk/pieces_os.c %D%/disk/pieces_os.h
 src_os_libos_a_SOURCES += %D%/cpu_os.c %D%/cpu_os.h %D%/disk/file_os.c %D%/disk/file_os.h %D%/preflight_os.c %D%/preflight_os.h

@@ -66,11 +66,19 @@ static enum field_state decode_by_schema(struct field *field)
 		field->unexplained_keys = -1;
 		return FIELD_DECODED;
 	}
-	if (result == SERDE_UNAVAILABLE || field->schema || !may_be_long(&field->envelope) ||
-	    field->unexplained_keys < 0)
+	if (result == SERDE_UNAVAILABLE || field->schema)
 		return FIELD_FAILED;
-	field->unexplained_keys++;
-	return FIELD_PLAIN;
+	if (may_be_long(&field->envelope) && field->unexplained_keys >= 0) {
+		field->unexplained_keys++;
+		return FIELD_PLAIN;
+	}
+	/*
+	 * Binary data may begin with a zero byte, and ids may be another registry's. Nobody has said that this topic
+	 * uses the cluster's own registry, so an id that it lacks is no error.
+	 */
+	if (result == SERDE_UNKNOWN_ID && registry_is_own(field->serde->registry))
+		return FIELD_PLAIN;
+	return FIELD_FAILED;
 }
 
 enum field_state field_decode(struct field *field)
@@ -100,8 +108,7 @@ struct bytes field_get_text(struct field *field)
 
 bool field_lacks_registry(const struct field *field)
 {
-	return field->state == FIELD_PLAIN && !has_registry(field) && !schema_id_is_zero(field->envelope.id) &&
-	       !may_be_long(&field->envelope);
+	return field->state == FIELD_PLAIN && !schema_id_is_zero(field->envelope.id) && !may_be_long(&field->envelope);
 }
 
 const char *field_find_obstacle(const struct field *field)
@@ -110,7 +117,9 @@ const char *field_find_obstacle(const struct field *field)
 		return field->why;
 	if (field->state == FIELD_PLAIN && frame_is_glue(field->envelope.whole))
 		return "AWS Glue's serializer has written it, and its schema was not given";
-	if (field_lacks_registry(field) && primitive_guess(field->envelope.whole) == PRIMITIVE_NONE)
-		return "no schema registry is set for this cluster";
-	return NULL;
+	if (!field_lacks_registry(field) || primitive_guess(field->envelope.whole) != PRIMITIVE_NONE)
+		return NULL;
+	if (has_registry(field))
+		return "the cluster's schema registry has no schema with its id";
+	return "no schema registry is set for this cluster";
 }

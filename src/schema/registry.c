@@ -10,6 +10,7 @@
 #include "os/clock_os.h"
 #include "os/http/http_client_os.h"
 #include "schema/primitive.h"
+#include "schema/registry_tunnel.h"
 
 #define TIMEOUT_S 10
 #define RESOLVE_TIMEOUT_MS 30000
@@ -34,6 +35,7 @@ struct server {
 };
 
 struct registry {
+	struct registry_tunnel *tunnel;	/* NULL: it has servers instead */
 	struct server servers[SERVERS_MAX];
 	int servers_n, current;
 	char *authorization, *ca_pem;
@@ -144,10 +146,25 @@ struct registry *registry_open(const struct registry_settings *settings, char *w
 	return NULL;
 }
 
+struct registry *registry_open_own(struct registry_tunnel *tunnel)
+{
+	struct registry *registry = mem_alloc(sizeof *registry);
+
+	registry->tunnel = tunnel;
+	return registry;
+}
+
+bool registry_is_own(const struct registry *registry)
+{
+	return registry->tunnel != NULL;
+}
+
 void registry_free(struct registry *registry)
 {
 	if (!registry)
 		return;
+	if (registry->tunnel && registry->tunnel->free)
+		registry->tunnel->free(registry->tunnel);
 	for (int i = 0; i < registry->servers_n; i++)
 		mem_free(registry->servers[i].prefix);
 	mem_free(registry->authorization);
@@ -169,11 +186,14 @@ static void explain_failure(struct registry *registry, int status, const json_t 
 		(void)snprintf(why, SCHEMA_WHY_BYTES, "the registry cannot be reached: %.400s", registry->failure);
 	else if (status == 403 && message && has_code)
 		(void)snprintf(why, SCHEMA_WHY_BYTES, "the registry denies access (HTTP 403): %.440s", message);
-	else if (status == 401 || status == 403)
+	else if ((status == 401 || status == 403) && !registry->tunnel)
 		(void)snprintf(why, SCHEMA_WHY_BYTES, "the registry refuses %s (HTTP %d)",
 			       registry->authorization ? "the credentials" : "requests without credentials", status);
 	else if (message && has_code)
 		(void)snprintf(why, SCHEMA_WHY_BYTES, "the registry says: %.480s", message);
+	else if (registry->tunnel)
+		(void)snprintf(why, SCHEMA_WHY_BYTES, "the registry's response (HTTP %d) is too large or malformed",
+			       status);
 	else
 		(void)snprintf(why, SCHEMA_WHY_BYTES, "the response of %s (HTTP %d) is not a schema registry's",
 			       registry->servers[registry->current].endpoint.authority, status);
@@ -204,20 +224,37 @@ static char *format_target(const struct server *server, const struct target *tar
 	return finish_text(&text);
 }
 
-static json_t *send_request(struct registry *registry, const struct target *target, json_type expected, char *why)
+static int send_by_http(struct registry *registry, const char *method, const char *path, struct str body,
+			struct buf *ret_text)
 {
 	struct server *server = &registry->servers[registry->current];
-	char *path = format_target(server, target);
 	const struct http_header headers[] = {
 		{ "Host", server->endpoint.authority },
 		{ "Accept", MEDIA_TYPE ", application/json" },
 		{ "Content-Type", MEDIA_TYPE },
 		{ "Authorization", registry->authorization },
 	};
-	const struct http_request request = {
-		target->method ? target->method : "GET", path, headers, .headers_n = registry->authorization ? 4 : 3,
-		.body = target->body, .body_len = target->body ? strlen(target->body) : 0,
-	};
+	const struct http_request request = { method, path, headers, .headers_n = registry->authorization ? 4 : 3,
+					      .body = body.p, .body_len = (size_t)body.len };
+
+	return http_client_call(&server->endpoint, &request, TIMEOUT_S, ret_text, registry->failure,
+				sizeof registry->failure);
+}
+
+static int send_by_tunnel(struct registry *registry, const char *method, const char *path, struct str body,
+			  struct buf *ret_text)
+{
+	const struct call_registry_request request = { .method = str_of(method), .target = str_of(path),
+						       .body = bytes_of_str(body) };
+
+	return registry->tunnel->exchange(registry->tunnel, &request, ret_text, registry->failure);
+}
+
+static json_t *send_request(struct registry *registry, const struct target *target, json_type expected, char *why)
+{
+	char *path = format_target(&registry->servers[registry->current], target);
+	const char *method = target->method ? target->method : "GET";
+	const struct str sent = str_of(target->body ? target->body : "");
 	struct buf text;
 
 	if (!path) {
@@ -225,8 +262,10 @@ static json_t *send_request(struct registry *registry, const struct target *targ
 		return NULL;
 	}
 	buf_init(&text, RESPONSE_BYTES_MAX);
-	registry->status = http_client_call(&server->endpoint, &request, TIMEOUT_S, &text, registry->failure,
-					    sizeof registry->failure);
+	if (registry->tunnel)
+		registry->status = send_by_tunnel(registry, method, path, sent, &text);
+	else
+		registry->status = send_by_http(registry, method, path, sent, &text);
 	json_t *body = text.len > 0 ? json_loadb((const char *)text.p, text.len, JSON_DECODE_ANY, NULL) : NULL;
 
 	buf_release(&text);
@@ -587,8 +626,8 @@ json_t *registry_get_level(struct registry *registry, const char *subject, char 
 	const struct target target = { .start = subject ? "/config/" : "/config", .subject = subject };
 	json_t *body = call(registry, target, JSON_OBJECT, why);
 	json_t *level = json_incref(json_object_get(body, "compatibilityLevel"));
-	bool is_inherited = subject && !level &&
-			    (body || registry->error_code == LEVEL_NOT_SET || registry->error_code == SUBJECT_NOT_FOUND);
+	bool is_unset = body || registry->error_code == LEVEL_NOT_SET || registry->error_code == SUBJECT_NOT_FOUND;
+	bool is_inherited = subject && !level && is_unset;
 
 	if (body)
 		(void)snprintf(why, SCHEMA_WHY_BYTES, "the registry's response has no compatibility level");

@@ -8,6 +8,8 @@
 #include "base/str.h"
 #include "schema/protocol.h"
 
+struct registry_tunnel;
+
 struct registry_settings {		/* all but the URL may be NULL */
 	const char *url;		/* http[s]://HOST[:PORT][/PATH], or several with commas */
 	const char *user, *password;
@@ -29,6 +31,9 @@ static inline bool schema_id_is_zero(struct schema_id id)
 
 /* Copies the settings, and does not connect yet. Of several URLs, the next is used when one fails. */
 struct registry *registry_open(const struct registry_settings *settings, char *why);
+/* The same for the registry in a cluster's brokers. It takes over the tunnel (registry_tunnel.h). */
+struct registry *registry_open_own(struct registry_tunnel *tunnel);
+bool registry_is_own(const struct registry *registry);
 /* registry may be NULL. */
 void registry_free(struct registry *registry);
 

@@ -149,7 +149,7 @@ enum serde_result serde_decode(struct serde *serde, struct schema *schema, const
 	struct bytes in;
 
 	if (entry && !entry->schema)
-		return entry->is_unknown ? SERDE_MISMATCH : SERDE_UNAVAILABLE;
+		return entry->is_unknown ? SERDE_UNKNOWN_ID : SERDE_UNAVAILABLE;
 	enum schema_operation operation = choose_decoding(serde, envelope, schema != NULL, &in);
 
 	return converter_run(&serde->converter, entry ? entry->schema : schema, operation, in, out, why) ?

@@ -46,7 +46,8 @@ struct serde {				/* starts zeroed */
 
 enum serde_result {
 	SERDE_DONE,
-	SERDE_MISMATCH,			/* there is no such schema, or the data does not fit it */
+	SERDE_UNKNOWN_ID,		/* the registry has no such schema */
+	SERDE_MISMATCH,			/* the data does not fit its schema */
 	SERDE_UNAVAILABLE,		/* the registry has failed */
 };
 

@@ -161,6 +161,7 @@ const struct kafka_api kafka_own_apis[] = {
 	OWN(LIST_RESTORE_POINTS, "ListRestorePoints", list_restore_points, TIER)
 	OWN(DESCRIBE_TOPIC_USERS, "DescribeTopicUsers", describe_topic_users, GROUPS)
 	OWN(TAKE_RESTORE_POINT, "TakeRestorePoint", take_restore_point, AGENT)
+	OWN(CALL_REGISTRY, "CallRegistry", call_registry, REGISTRY)
 };
 const uint32_t kafka_own_apis_n = sizeof kafka_own_apis / sizeof *kafka_own_apis;
 _Static_assert(sizeof kafka_own_apis / sizeof *kafka_own_apis <= KAFKA_OWN_KEYS_MAX, "clients would miss some");

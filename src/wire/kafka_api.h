@@ -15,7 +15,7 @@
 #include "wire/wire.h"
 
 /* Which process of a broker answers. */
-enum api_server { API_NONE, API_WORKER, API_AGENT, API_GROUPS, API_MIRROR, API_TIER };
+enum api_server { API_NONE, API_WORKER, API_AGENT, API_GROUPS, API_MIRROR, API_TIER, API_REGISTRY };
 
 enum api_quota {
 	QUOTA_NONE,			/* never delayed */

@@ -26,7 +26,7 @@ KAFKA_WIRE = proto/kafka/core.wire proto/kafka/produce.wire proto/kafka/fetch.wi
 RECORD_WIRE = proto/record.wire
 ZK_WIRE = proto/zk.wire
 MIRROR_WIRE = proto/mirror.wire proto/mirror_state.wire proto/upgrade.wire proto/tier.wire proto/backup.wire
-HEALTH_WIRE = proto/health.wire proto/traffic.wire
+HEALTH_WIRE = proto/health.wire proto/traffic.wire proto/registry.wire
 noinst_HEADERS += proto/errors.def
 EXTRA_DIST += $(KAFKA_WIRE) $(RECORD_WIRE) $(ZK_WIRE) $(MIRROR_WIRE) $(HEALTH_WIRE)
 # Made before everything else, since other folders include the headers.

@@ -83,6 +83,7 @@ static void on_done(void *ctx, const struct kafka_result *result)
 
 	call->is_done = true;
 	call->response = result->response;
+	call->is_unsupported = result->err == E_VERSION;
 	if (!result->response)
 		call->err = kafka_source_explain_failure(result, call->why);
 	kafka_source_stop_loop(call->source);

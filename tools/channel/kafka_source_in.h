@@ -46,6 +46,7 @@ struct call {
 	struct kafka_storage storage;
 	bool is_done;
 	int err;			/* if there is no response */
+	bool is_unsupported;		/* the broker does not advertise the request */
 	char why[CHANNEL_WHY_BYTES];
 	const void *response;
 };

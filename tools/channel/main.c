@@ -259,7 +259,7 @@ static void open_start_ports(const char *file, const struct properties *properti
 static void open_ports(const char *file, const struct properties *properties, const struct channel_settings *settings,
 		       struct channel_ports *ports)
 {
-	static struct client_config client;
+	static struct client_config client, registry_client;
 	static char group[sizeof GROUP_PREFIX + CHANNEL_NAME_MAX];
 	char why[CHANNEL_WHY_BYTES];
 
@@ -268,16 +268,21 @@ static void open_ports(const char *file, const struct properties *properties, co
 	ports->source = kafka_source_new(&client, settings->topic, channel_get_setting(properties, "group.id", group));
 	if (settings->start == START_AT_GROUP || settings->is_iceberg)
 		open_start_ports(file, properties, settings, ports);
+	read_client_settings(file, properties, NULL, &registry_client);
+	registry_client.client_id = "moldau";	/* brokers advertise their own requests only to this id */
+	struct registry_tunnel *own_registry = kafka_source_open_registry(&registry_client);
+
 	ports->buckets = buckets_open(properties, why);
 	if (!ports->buckets)
 		refuse(file, why);
 	if (settings->is_iceberg && !(ports->catalog = catalog_open(properties, ports->buckets, why)))
 		refuse(file, why);
-	if (settings->converter == CONVERTER_SCHEMA && !(ports->decoder = decoder_open(properties, why)))
+	if (settings->converter == CONVERTER_SCHEMA && !(ports->decoder = decoder_open(properties, own_registry, why)))
 		refuse(file, why);
 	if (settings->key_converter == KEYS_AS_BYTES)
 		return;
-	ports->key_decoder = decoder_open_keys(properties, settings->key_converter == KEYS_IF_REGISTERED, why);
+	ports->key_decoder = decoder_open_keys(properties, own_registry,
+					       settings->key_converter == KEYS_IF_REGISTERED, why);
 	if (!ports->key_decoder)
 		refuse(file, why);
 }

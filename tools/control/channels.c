@@ -5,7 +5,7 @@
 
 #include "channels.h"
 #include "clusters.h"
-#include "control/registries.h"
+#include "control/schemas/registries.h"
 #include "json/record.h"
 #include "tools/profile/profile_file.h"
 

@@ -186,14 +186,22 @@ static void print_description(const json_t *cluster)
 	static const struct {
 		const char *label, *path;
 	} lines[] = {
-		{ "name", "clusterName" }, { "state", "state" }, { "reason", "stateInfo.message" },
-		{ "arn", "clusterArn" }, { "kind", "clusterType" },
+		{ "name", "clusterName" },
+		{ "state", "state" },
+		{ "reason", "stateInfo.message" },
+		{ "arn", "clusterArn" },
+		{ "kind", "clusterType" },
 		{ "version", "currentBrokerSoftwareInfo.kafkaVersion" },
-		{ "type", "brokerNodeGroupInfo.instanceType" }, { "storage", "storageMode" },
+		{ "type", "brokerNodeGroupInfo.instanceType" },
+		{ "storage", "storageMode" },
 		{ "bootstrap", "bootstrapBrokerString" },
-		{ "tls", "bootstrapBrokerStringTls" }, { "scram", "bootstrapBrokerStringSaslScram" },
-		{ "iam", "bootstrapBrokerStringSaslIam" }, { "zookeeper", "zookeeperConnectString" },
-		{ "zk-tls", "zookeeperConnectStringTls" }, { "warning", "moldauWarning" },
+		{ "tls", "bootstrapBrokerStringTls" },
+		{ "scram", "bootstrapBrokerStringSaslScram" },
+		{ "iam", "bootstrapBrokerStringSaslIam" },
+		{ "zookeeper", "zookeeperConnectString" },
+		{ "zk-tls", "zookeeperConnectStringTls" },
+		{ "registry", "moldau.ownSchemaRegistryUrl" },
+		{ "warning", "moldauWarning" },
 	};
 
 	for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++)

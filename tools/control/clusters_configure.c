@@ -95,7 +95,9 @@ static int remove_settings(const struct cli *c, json_t *settings)
 	const char *name;
 
 	for (int i = 0; (name = cli_values(c, "unset", i)) != NULL; i++) {
-		if (json_object_del(settings, name) == 0 || strcmp(name, ADVERTISED_SETTING) == 0)
+		if (json_object_del(settings, name) == 0)
+			continue;
+		if (strcmp(name, ADVERTISED_SETTING) == 0 || strcmp(name, REGISTRY_SETTING) == 0)
 			continue;
 		if (conf_classify(str_of(name), STR(""), why) == CONF_CLASS_UNKNOWN) {
 			cli_error("--unset takes the name of a setting", why, NULL);

@@ -28,6 +28,7 @@
 #include "dev_launcher.h"
 #include "dev_probe.h"
 #include "dev_properties.h"
+#include "dev_registry.h"
 #include "dev_startup.h"
 #include "dev_variables.h"
 #include "os/cpu_os.h"
@@ -55,6 +56,7 @@ struct dev {
 	int port, zookeeper_port;	/* zookeeper_port: of the first node; 0: none */
 	int metrics_port;		/* of all brokers, for the console; 0: none */
 	struct dev_control control;
+	struct dev_registry registry;
 	int ports[2 * QUORUM_MAX];	/* of the quorum: for clients, then for its nodes among each other */
 	unsigned quorum_restarts;
 	struct dev_variables variables;
@@ -77,7 +79,7 @@ static bool named(const struct dev *d, const struct cli *c, int port)
 {
 	char text[16];
 	const char *set;
-	bool found = port == d->port || port == d->control.port ||
+	bool found = port == d->port || port == d->control.port || port == d->registry.port ||
 		(d->zookeeper_port && port >= d->zookeeper_port && port < d->zookeeper_port + d->nodes);
 
 	snprintf(text, sizeof text, ":%d", port);
@@ -373,7 +375,7 @@ static bool sets(const char *setting, const char *name)
 static bool sets_addresses(const char *setting)
 {
 	return sets(setting, "listeners") || sets(setting, "advertised.listeners") ||
-	       sets(setting, "metrics.listeners");
+	       sets(setting, "metrics.listeners") || sets(setting, DEV_REGISTRY_SETTING);
 }
 
 /* A --set applies to all brokers, so it must not give them the same identity, directory or address. */
@@ -526,6 +528,8 @@ static bool add_broker(struct dev *d, const struct cli *c, int id)
 		add_default(d, broker, "default.replication.factor=%d", d->brokers < ZONES ? d->brokers : ZONES);
 	if (d->metrics_port)
 		add_default(d, broker, "metrics.listeners=127.0.0.%d:%d", id, d->metrics_port);
+	if (d->registry.port)
+		add_default(d, broker, DEV_REGISTRY_SETTING "=http://127.0.0.%d:%d", id, d->registry.port);
 	add_store(d, c, broker);
 	if (d->variables.kafka.settings.n > 0) {
 		dev_process_arg(broker, "-c");
@@ -654,6 +658,8 @@ static void say_ready(void *user)
 		printf("%s127.0.0.%d:%d%s", id == 1 ? "brokers " : ",", id, d->port, id == d->brokers ? "\n" : "");
 	if (d->control.port)
 		printf("control %s\n", d->control.url);
+	if (d->registry.url[0])
+		printf("registry %s\n", d->registry.url);
 	fflush(stdout);
 }
 
@@ -680,7 +686,26 @@ static bool ports_free(const struct dev *d)
 	for (int id = 1; id <= d->brokers; id++)
 		if (!check_port_free(id, d->port, "choose another --port"))
 			return false;
+	for (int id = 1; d->registry.port && id <= d->brokers; id++)
+		if (!check_port_free(id, d->registry.port, "choose another --registry-port"))
+			return false;
 	return d->control.port == 0 || check_port_free(1, d->control.port, "choose another --control-port");
+}
+
+/*
+ * Like the quorum, the registry takes its well-known port only beside Kafka's, so that clusters which start together
+ * do not race for it. A container turns it on by a variable, since its loopback is of no use to others.
+ */
+static int choose_registry(struct dev *d, const struct cli *c)
+{
+	const struct property *variable = properties_find(&d->variables.kafka.settings, DEV_REGISTRY_SETTING);
+	const char *set, *listeners = variable ? variable->value : NULL;
+	bool is_default_on = d->port == KAFKA_PORT && !cli_has(c, "kafka-variables") && !named(d, c, DEV_REGISTRY_PORT);
+
+	for (int i = 0; (set = dev_variables_option(&d->variables, c, i)) != NULL; i++)
+		if (sets(set, DEV_REGISTRY_SETTING))
+			listeners = strchr(set, '=') + 1;
+	return dev_registry_choose(&d->registry, c, listeners, d->brokers, is_default_on);
 }
 
 /* options: moldau-dev.1 */
@@ -696,6 +721,8 @@ static const struct cli_option options[] = {
 	{ "quorum", true, "N", "nodes of the quorum: 1 (default), 3 or 5" },
 	{ "no-broker", false, NULL, "the quorum only" },
 	{ "zookeeper-port", true, "PORT", "for ZooKeeper clients; the second node's is one higher, ..." },
+	{ "registry-port", true, "PORT",
+	  "the schema registry's (default 8081 beside 9092); 0: any; none: no registry" },
 	{ "control-port", true, "PORT", "also run the control plane, with Amazon MSK's API; 0: any free port" },
 	{ "control-listen", true, "HOST", "the address of its API and console (default 127.0.0.1)" },
 	{ "control-tls-certificate", true, "FILE", "PEM file of their certificate chain" },
@@ -763,14 +790,20 @@ int cmd_dev(int argc, char **argv)
 	d.workers = (int)cli_number(&c, "workers", default_workers(d.brokers), 1, WORKERS_MAX);
 	if (!dev_variables_load(&d.variables, &c, d.brokers) || !check_settings(&c, &d))
 		return CLI_USAGE;
+	int registry_status = choose_registry(&d, &c);
+
+	if (registry_status != CLI_OK)
+		return registry_status;
 	d.metrics_port = d.control.port ? choose_metrics_port(&c) : 0;
 	/* No folder is made for a port that is in use; of one that is there prepare_dir() tells who has it. */
 	if ((access(dir, F_OK) != 0 && !ports_free(&d)) || !prepare_dir(&d, dir))
 		return CLI_FAILED;
+	const struct dev_brokers brokers = { d.brokers, d.port, d.metrics_port, d.registry.url };
+
 	d.launcher = dev_launcher_new(&hooks);
 	if (ports_free(&d) && choose_quorum_ports(&d, &c) && quorum_lines(&d) && add_brokers(&d, &c) &&
 	    (d.control.port == 0 || dev_control_add(&d.control, d.launcher, d.dir,
-						    &(struct dev_brokers){ d.brokers, d.port, d.metrics_port }))) {
+						    &brokers))) {
 		write_quorum_restarts(&d);
 		d.startup_options.quorum_port = d.ports[0];
 		if (d.startup_options.broker_port)

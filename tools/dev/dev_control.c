@@ -110,6 +110,10 @@ static void add_broker_arguments(struct dev_process *control, const struct dev_b
 	dev_process_arg(control, "%s", storage);
 	dev_process_arg(control, "--dev-metrics-port");
 	dev_process_arg(control, "%d", brokers->metrics_port);
+	if (!brokers->registry_url[0])
+		return;
+	dev_process_arg(control, "--dev-registry");
+	dev_process_arg(control, "%s", brokers->registry_url);
 }
 
 bool dev_control_add(const struct dev_control *options, struct dev_launcher *launcher, const char *dir,

@@ -7,6 +7,7 @@
 
 struct dev_brokers {			/* for the console; broker i is at 127.0.0.i */
 	int n, port, metrics_port;
+	const char *registry_url;	/* "": they run no schema registry */
 };
 
 struct dev_control {

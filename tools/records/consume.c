@@ -629,7 +629,6 @@ static int connect_and_run(struct consumer *s, bool only_committed)
 	if (st == CLI_OK)
 		st = cli_has(s->c, "group") ? run_in_group(s) : cli_has(s->c, "last") ? print_last(s) : run(s);
 	reader_release(&s->reader);
-	kc_close(s->k);
 	return st;
 }
 
@@ -661,6 +660,8 @@ int cmd_consume(int argc, char **argv)
 		st = st == CLI_OK ? printed : st;
 		printer_free(s->printer);
 	}
+	if (s->k)
+		kc_close(s->k);
 	mem_free(s->part);
 	mem_free(s);
 	return st;

@@ -4,7 +4,60 @@
 #include <errno.h>
 
 #include "os/disk/file_os.h"
+#include "schema/registry_tunnel.h"
 #include "tools/profile/destination.h"
+
+struct tunnel {
+	struct registry_tunnel port;	/* first member */
+	struct kc *k;
+};
+
+/* While the registry is being turned on, some brokers lack it. Like those that are away, they are passed over. */
+static int exchange(struct registry_tunnel *port, const struct call_registry_request *request, struct buf *ret_body,
+		    char *why)
+{
+	struct kc *k = ((struct tunnel *)port)->k;
+	struct call_registry_response response;
+	int err;
+
+	do {
+		arena_reset(kc_arena(k));
+		err = kc_call(k, KC_ANY, KAFKA_CALL_REGISTRY, 0, request, &response);
+		if (err == E_PERM || err == E_LIMIT || (err == OK && !registry_tunnel_should_retry(&response)))
+			break;
+		kc_try_next_broker(k);
+	} while (kc_again(k, OK, KAFKA_COORDINATOR_NOT_AVAILABLE));
+	(void)kc_again(k, OK, KAFKA_NONE);
+	if (err == OK)
+		return registry_tunnel_unwrap(&response, ret_body, why);
+	(void)snprintf(why, SCHEMA_WHY_BYTES, "%s", kc_reason(k, err));
+	return E_CLOSED;
+}
+
+static void free_tunnel(struct registry_tunnel *port)
+{
+	kc_close(((struct tunnel *)port)->k);
+	mem_free(port);
+}
+
+/* Brokers advertise their own requests only to the command's client id, so with another id `second` has to ask. */
+static bool runs_registry(struct kc *k, struct kc *second)
+{
+	if (!kc_config(k)->client_id)
+		return kc_version(k, KAFKA_CALL_REGISTRY, 0) >= 0;
+	return kc_call(second, KC_ANY, 0, 0, NULL, NULL) == OK && kc_version(second, KAFKA_CALL_REGISTRY, 0) >= 0;
+}
+
+static struct registry *open_own(struct kc *k)
+{
+	struct tunnel *tunnel = mem_alloc(sizeof *tunnel);
+
+	*tunnel = (struct tunnel){ { exchange, free_tunnel }, kc_open_second(k) };
+	if (runs_registry(k, tunnel->k))
+		return registry_open_own(&tunnel->port);
+	free_tunnel(&tunnel->port);
+	return NULL;
+}
 
 static int open_by_url(const struct client_config *config, struct registry **ret)
 {
@@ -35,6 +88,7 @@ int registry_client_open(struct kc *k, struct registry **ret)
 	*ret = NULL;
 	if (client_config_get(kc_config(k), REGISTRY_URL))
 		return open_by_url(kc_config(k), ret);
+	*ret = open_own(k);
 	return CLI_OK;
 }
 

@@ -365,7 +365,8 @@ static int run_delete(struct command *command)
 	else if (version > 0)
 		printable_line(stdout, "deleted version %lld of %s%s", (long long)version, command->subject, manner);
 	else
-		printable_line(stdout, "deleted %s%s, with %zu version%s", command->subject, manner, n, n == 1 ? "" : "s");
+		printable_line(stdout, "deleted %s%s, with %zu version%s", command->subject, manner, n,
+			       n == 1 ? "" : "s");
 	json_decref(versions);
 	return CLI_OK;
 }

@@ -7,6 +7,7 @@
 #include "broker/worker/api/api.h"
 #include "broker/worker/relay.h"
 #include "broker/worker/worker.h"
+#include "wire/health_gen.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
@@ -160,6 +161,7 @@ static void join_group(struct req *q)
 bool relay_error(struct req *q)
 {
 	switch (q->api->key) {
+	case KAFKA_CALL_REGISTRY: TOP(call_registry); return true;
 	case 8: offset_commit(q); return true;
 	case 9:
 		if (q->version < 2)	/* no place for the code: clients retry on a new connection */

@@ -355,6 +355,7 @@ void worker_free(struct role_env *env)
 	tier_client_free(w->tier);
 	relay_free(w->mirror);
 	relay_free(w->backup);
+	relay_free(w->registry);
 	fetch_cache_free(w->sessions);
 	codec_free(w->codec);
 	codec_free(w->work_codec);

@@ -94,6 +94,7 @@ struct worker {
 	uint64_t beat_us;		/* the end of the last turn: a time that costs no reading of the clock */
 	struct relay *agent, *mirror, *backup;
 	struct relay *groups;
+	struct relay *registry;		/* NULL: this broker runs no schema registry */
 	struct tier_client *tier;
 	struct ledger *ledger;		/* traffic/ledger.h */
 	uint32_t gatherings;		/* DescribeTraffic requests that wait for other workers */

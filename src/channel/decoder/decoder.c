@@ -595,7 +595,8 @@ static int decode(struct decoder *decoder, struct decoding *values, size_t n, si
 	return error;
 }
 
-static struct decoder *open_decoder(const struct properties *settings, bool is_key, bool needs_subject, char *why)
+static struct decoder *open_decoder(const struct properties *settings, struct registry_tunnel *own_registry,
+				    bool is_key, bool needs_subject, char *why)
 {
 	static const struct decoder_calls calls = { first_columns, set_columns, decode };
 	struct schema_decoder *d = mem_alloc(sizeof *d);
@@ -605,20 +606,21 @@ static struct decoder *open_decoder(const struct properties *settings, bool is_k
 	buf_init(&d->responses, SCHEMA_PAYLOAD_BYTES_MAX);
 	buf_init(&d->results, RESULT_BYTES_MAX);
 	d->schemas.needs_subject = needs_subject;
-	if (schemas_configure(&d->schemas, settings, is_key, why))
+	if (schemas_configure(&d->schemas, settings, own_registry, is_key, why))
 		return &d->port;
 	decoder_free(&d->port);
 	return NULL;
 }
 
-struct decoder *decoder_open(const struct properties *settings, char *why)
+struct decoder *decoder_open(const struct properties *settings, struct registry_tunnel *own_registry, char *why)
 {
-	return open_decoder(settings, false, false, why);
+	return open_decoder(settings, own_registry, false, false, why);
 }
 
-struct decoder *decoder_open_keys(const struct properties *settings, bool needs_subject, char *why)
+struct decoder *decoder_open_keys(const struct properties *settings, struct registry_tunnel *own_registry,
+				  bool needs_subject, char *why)
 {
-	return open_decoder(settings, true, needs_subject, why);
+	return open_decoder(settings, own_registry, true, needs_subject, why);
 }
 
 void decoder_free(struct decoder *decoder)

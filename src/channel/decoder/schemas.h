@@ -44,7 +44,8 @@ struct schemas {			/* starts zeroed */
 };
 
 /* `why` has CHANNEL_WHY_BYTES everywhere. The caller releases the schemas also after a failure. */
-bool schemas_configure(struct schemas *schemas, const struct properties *settings, bool is_key, char *why);
+bool schemas_configure(struct schemas *schemas, const struct properties *settings,
+		       struct registry_tunnel *own_registry, bool is_key, char *why);
 void schemas_release(struct schemas *schemas);
 
 uint64_t schemas_now_ms(void);

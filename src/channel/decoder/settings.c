@@ -145,7 +145,8 @@ static bool choose_subject(struct schemas *schemas, const struct properties *set
 	return true;
 }
 
-bool schemas_configure(struct schemas *schemas, const struct properties *settings, bool is_key, char *why)
+bool schemas_configure(struct schemas *schemas, const struct properties *settings,
+		       struct registry_tunnel *own_registry, bool is_key, char *why)
 {
 	const struct names *names = is_key ? &of_keys : &of_values;
 	const char *message = get_setting(settings, names->message), *file = get_setting(settings, names->file);
@@ -159,7 +160,14 @@ bool schemas_configure(struct schemas *schemas, const struct properties *setting
 		return read_file(schemas, settings, names, why);
 	if (get_setting(settings, names->type))
 		return refuse_for_other(why, names->type, "it needs", names->file);
-	if (!get_setting(settings, URL))
+	if (get_setting(settings, URL))
+		return choose_subject(schemas, settings, names, why) && open_registry(schemas, settings, why);
+	/* Credentials mean another registry, whose ids name other schemas than those of the cluster's own. */
+	bool means_another = get_setting(settings, USER_INFO) || get_setting(settings, TOKEN) ||
+			     get_setting(settings, CA);
+
+	if (!own_registry || means_another)
 		return refuse_for_other(why, URL, "a schema needs either this or", names->file);
-	return choose_subject(schemas, settings, names, why) && open_registry(schemas, settings, why);
+	schemas->registry = registry_open_own(own_registry);
+	return choose_subject(schemas, settings, names, why);
 }

@@ -3,7 +3,7 @@
 const JSON_TOKEN = /"(?:[^"\\]|\\.)*"(?:\s*:)?|\{\s*\}|\[\s*\]|[{}[\],]|[^\s{}[\],"]+/g;
 
 /** Indents without parsing numbers, which would round large ones. Undefined unless the text is JSON. */
-export function highlightJson(text) {
+function layOut(text, mark) {
   try {
     JSON.parse(text);
   } catch {
@@ -15,7 +15,10 @@ export function highlightJson(text) {
     if (token === '{' || token === '[') return token + newline(1);
     if (token === '}' || token === ']') return newline(-1) + token;
     if (token === ',') return token + newline(0);
-    if (token.endsWith(':')) return m('span.json-name', `${token} `);
-    return m(token.startsWith('"') ? 'span.json-string' : 'span.json-literal', token);
+    if (token.endsWith(':')) return mark('span.json-name', `${token} `);
+    return mark(token.startsWith('"') ? 'span.json-string' : 'span.json-literal', token);
   });
 }
+
+export const highlightJson = (text) => layOut(text, m);
+export const indentJson = (text) => layOut(text, (_, token) => token)?.join('');

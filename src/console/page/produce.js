@@ -50,7 +50,7 @@ async function encodeField(cluster, name, text, encoding, message) {
 
 function listSubjects(cluster) {
   const registry = registryQuery(cluster).data;
-  return (registry?.url && registry.mayDescribeCluster && subjectsQuery(cluster).data) || [];
+  return (registry?.exists && registry.mayDescribeCluster && subjectsQuery(cluster).data) || [];
 }
 
 export function openProduceDialog(cluster, topic, partitions, onProduced) {

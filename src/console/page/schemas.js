@@ -3,8 +3,9 @@
 import { msk, request, url } from './api.js';
 import { NONE } from './format.js';
 import { field, input, openDialog, select, textarea } from './forms.js';
-import { highlightJson } from './highlight.js';
-import { parameter, query, setParameters } from './state.js';
+import { highlightJson, indentJson } from './highlight.js';
+import { schemaDifference } from './schema-diff.js';
+import { navigate, parameter, query, setParameters } from './state.js';
 import {
   button,
   card,
@@ -89,6 +90,69 @@ const openRemoveDialog = (cluster) =>
     },
   });
 
+const formatReference = ({ name, subject, version }) => `${name}=${subject}:${version}`;
+
+function parseReference(line) {
+  const [, name, subject, version] = line.trim().match(/^([^=]+)=(.+):(\d+)$/) ?? [];
+  if (!name) throw new Error(`A reference is NAME=SUBJECT:VERSION, and "${line}" is not.`);
+  return { name, subject, version: Number(version) };
+}
+
+async function register(cluster, { subject, type, schema, references }) {
+  const lines = references.split('\n').filter((line) => line.trim());
+  const result = await ask(cluster, 'register', {
+    subject,
+    proposal: { type, schema, references: lines.map(parseReference) },
+  });
+  if (!result.id) throw new Error(`The schema is not compatible with ${subject}. ${result.reasons.join(' ')}`);
+  navigate(subjectHref(cluster, subject, result.version));
+  return `The schema is version ${result.version} of ${subject}.`;
+}
+
+/** `latest` is the subject's latest version, which the user edits. Without it, the user names a subject. */
+function openRegisterDialog(cluster, latest) {
+  const values = {
+    subject: latest?.subject ?? '',
+    type: latest?.type ?? 'AVRO',
+    schema: latest ? (indentJson(latest.schema) ?? latest.schema) : '',
+    references: latest?.references.map(formatReference).join('\n') ?? '',
+  };
+  const original = values.schema;
+  // A registry tells JSON schemas apart by their text, so an unchanged one is sent without the indentation.
+  const chooseText = () => (latest && values.schema === original ? latest.schema : values.schema);
+  openDialog({
+    title: latest ? `New version of ${latest.subject}` : 'Register a schema',
+    action: 'Register',
+    body: () => [
+      !latest &&
+        m(
+          '.columns',
+          field('Subject', input(values, 'subject', { required: true, placeholder: 'orders-value' })),
+          field('Format', select(values, 'type', Object.entries(TYPES))),
+        ),
+      field('Schema', textarea(values, 'schema', { required: true, rows: 12 })),
+      latest && values.schema !== original && schemaDifference(latest.schema, values.schema),
+      field(
+        'References',
+        textarea(values, 'references', { rows: 2 }),
+        'One line of NAME=SUBJECT:VERSION for each import, or for each type that another subject defines.',
+      ),
+    ],
+    submit: () => register(cluster, { ...values, subject: values.subject.trim(), schema: chooseText() }),
+  });
+}
+
+const registryActions = (cluster, registry) =>
+  registry.isOwn
+    ? [
+        button('Use another registry', () => openRegistryDialog(cluster, {})),
+        button('Register a schema', () => openRegisterDialog(cluster), { class: 'primary' }),
+      ]
+    : [
+        button('Change registry', () => openRegistryDialog(cluster, registry)),
+        button('Remove registry', () => openRemoveDialog(cluster)),
+      ];
+
 function subjectsCard(cluster, registry) {
   /** @type {Column<string>[]} */
   const columns = [
@@ -100,11 +164,7 @@ function subjectsCard(cluster, registry) {
       '.toolbar',
       searchBox('Search subjects'),
       m('span.muted.mono.clipped', { title: registry.url }, registry.url),
-      m(
-        '.actions',
-        button('Change registry', () => openRegistryDialog(cluster, registry)),
-        button('Remove registry', () => openRemoveDialog(cluster)),
-      ),
+      m('.actions', registryActions(cluster, registry)),
     ),
     loaded(subjectsQuery(cluster), (subjects) =>
       subjects.length > 0
@@ -116,14 +176,15 @@ function subjectsCard(cluster, registry) {
 
 export const schemasView = (cluster) =>
   loaded(registryQuery(cluster), (registry) =>
-    registry.url
+    registry.exists
       ? subjectsCard(cluster, registry)
       : m(
           '.card',
           empty(
             'topic',
             'No schema registry',
-            'With a registry, records in Avro, Protobuf and JSON Schema are shown, searched and produced as JSON.',
+            'With a registry, records in Avro, Protobuf and JSON Schema are shown, searched and produced as JSON. ' +
+              'Turn on the one in the brokers, or name another.',
             button('Set registry', () => openRegistryDialog(cluster, registry), { class: 'primary' }),
           ),
         ),
@@ -143,7 +204,7 @@ function linksCard(cluster, title, links) {
   return links.length > 0 && card(title, table(columns, links));
 }
 
-function schemaContent(cluster, { schema, versions, uses = [] }) {
+function schemaContent(cluster, { schema, versions, previous, uses = [] }) {
   const chooser =
     versions &&
     select(
@@ -158,6 +219,11 @@ function schemaContent(cluster, { schema, versions, uses = [] }) {
       ['Schema id', schema.id ?? NONE, 'by which its records name it'],
       ['Version', schema.version ?? uses[0]?.version ?? NONE, versions ? `of ${versions.length}` : uses[0]?.subject],
     ]),
+    previous &&
+      card(
+        `Changes since version ${previous.version}`,
+        m('.card-body.part', schemaDifference(previous.schema, schema.schema)),
+      ),
     card('Schema', m('.card-body.part', m('pre.schema', highlightJson(schema.schema) ?? schema.schema)), [
       chooser,
       copyButton(schema.schema),
@@ -171,8 +237,15 @@ export function schemaPage(cluster, crumbs) {
   const [subject, version, id] = ['subject', 'version', 'id'].map(parameter);
   const byId = { ...(id.includes('-') ? { guid: id } : { id: Number(id) }), subject: subject || undefined };
   const load = () => (id ? ask(cluster, 'id', byId) : ask(cluster, 'version', { subject, version: Number(version) }));
+  const found = query(['schema', cluster, subject, version, id], load, RELOAD_MS);
+  const { schema, versions } = found.data ?? {};
+  const isLatest = versions && schema.version === versions.at(-1);
+  const action =
+    registryQuery(cluster).data?.isOwn &&
+    isLatest &&
+    button('New version', () => openRegisterDialog(cluster, schema), { class: 'primary' });
   return [
-    heading([...crumbs, [url`/clusters/${cluster}/schemas`, 'Schemas']], id ? `Schema ${id}` : subject),
-    loaded(query(['schema', cluster, subject, version, id], load, RELOAD_MS), (found) => schemaContent(cluster, found)),
+    heading([...crumbs, [url`/clusters/${cluster}/schemas`, 'Schemas']], id ? `Schema ${id}` : subject, null, action),
+    loaded(found, (data) => schemaContent(cluster, data)),
   ];
 }

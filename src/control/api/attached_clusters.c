@@ -4,7 +4,7 @@
 #include "client/kafka_cluster.h"
 #include "control/api/routes.h"
 #include "control/attached.h"
-#include "control/registries.h"
+#include "control/schemas/registries.h"
 #include "control/store/records.h"
 #include "control/store/store.h"
 #include "os/crypto/tls_os.h"

@@ -14,7 +14,7 @@
 #include "control/health.h"
 #include "control/monitor.h"
 #include "control/published.h"
-#include "control/registries.h"
+#include "control/schemas/registries.h"
 #include "control/security/certificates.h"
 #include "control/listeners.h"
 #include "control/operations/operation.h"
@@ -254,9 +254,10 @@ void handle_get_bootstrap_brokers(struct call *call)
 		return;
 	}
 	const json_t *registry = registries_find(call->control, call->cluster->name);
-	json_t *out = json_pack("{s:{s:o, s:O*}}", "moldau",
+	json_t *out = json_pack("{s:{s:o, s:O*, s:o*}}", "moldau",
 				"caCertificate", certificates_server_authority(call->control),
-				"schemaRegistryUrl", registry_json_url(registry));
+				"schemaRegistryUrl", registry_json_url(registry),
+				"ownSchemaRegistryUrl", listeners_format_registry_urls(call->cluster));
 
 	listeners_add_connect_strings(call->cluster, NODE_BROKER, out);
 	aws_only_add_connect_strings(cluster_get_spec(call->cluster), out);

@@ -7,7 +7,7 @@
 #include "control/api/channels/channel_routes.h"
 #include "control/attached.h"
 #include "control/backups/kept.h"
-#include "control/registries.h"
+#include "control/schemas/registries.h"
 #include "control/security/keys.h"
 #include "control/security/deleted_secrets.h"
 #include "control/store/records.h"

@@ -1,8 +1,8 @@
-/* schema_registries.c - sets and removes the registries of control/registries.h. Not in MSK's API. */
+/* schema_registries.c - sets and removes the registries of control/schemas/registries.h. Not in MSK's API. */
 #include <string.h>
 
 #include "control/api/routes.h"
-#include "control/registries.h"
+#include "control/schemas/registries.h"
 #include "control/store/records.h"
 #include "control/store/store.h"
 

@@ -342,7 +342,8 @@ static struct operation *begin_with_configuration(struct call *call, const struc
 	spec_put_kafka_version(spec, json_incref(version ? version : spec_json_kafka_version(old)));
 	if ((info && !(configurations_resolve(call, info, spec) &&
 		       check_tiered_storage(call, "configurationInfo", spec))) ||
-	    !security_check_exposure(call, old, spec) || !strict_check_update(call, spec)) {
+	    !security_check_exposure(call, old, spec) || !strict_check_update(call, spec) ||
+	    !updates_reserve_ports(call, "configurationInfo", spec, cluster_count_brokers(call->cluster))) {
 		json_decref(spec);
 		return NULL;
 	}

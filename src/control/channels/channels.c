@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "control/registries.h"
+#include "control/schemas/registries.h"
 #include "control/security/credentials.h"
 #include "control/store/store.h"
 #include "os/log_os.h"
@@ -97,7 +97,7 @@ bool channels_is_dev_cluster(const struct control *control, const char *cluster_
 json_t *channels_find_registry(const struct control *control, const char *cluster_arn)
 {
 	const struct cluster *cluster = cluster_find(control, cluster_record_get_arn, cluster_arn);
-	json_t *registry = registries_find(control, cluster ? cluster->name : DEV_CLUSTER_NAME);
+	json_t *registry = registries_choose(control, cluster ? cluster->name : DEV_CLUSTER_NAME);
 
 	/* A cluster of another region may have the same name, and its registry's credentials are not for this one. */
 	if (!registry || strcmp(json_string_value(registry_get_cluster_arn(registry)), cluster_arn) != 0)

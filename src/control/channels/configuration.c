@@ -13,6 +13,7 @@
 #include "control/channels/defaults.h"
 #include "control/channels/request.h"
 #include "control/listeners.h"
+#include "control/schemas/own_registry.h"
 #include "control/security/certificates.h"
 #include "control/security/credentials.h"
 #include "control/store/digest.h"
@@ -25,6 +26,7 @@ struct builder {
 	const struct control *control;
 	const json_t *record, *request;
 	json_t *settings, *files;
+	bool uses_registry;
 };
 
 /* These do nothing for a value that is "" or NULL. */
@@ -167,6 +169,10 @@ static int add_registry(struct builder *b, char *why)
 			 "The cluster has no schema registry any more. Set one with `moldau clusters set-registry`.");
 		return E_BAD;
 	}
+	b->uses_registry = true;
+	set_text(b, "value.schema.subject", channel_request_find_subject(b->request));
+	if (own_registry_is_record(registry))
+		return OK;
 	const char *user = json_string_value(registry_get_username(registry));
 	const char *password = json_string_value(registry_get_password(registry));
 
@@ -175,7 +181,6 @@ static int add_registry(struct builder *b, char *why)
 		set_new(b, "basic.auth.user.info", json_sprintf("%s:%s", user, password ? password : ""));
 	set_text(b, "bearer.auth.token", json_string_value(registry_get_token(registry)));
 	set_file(b, "schema.registry.ssl.ca.location", json_string_value(registry_get_trusted_certificates(registry)));
-	set_text(b, "value.schema.subject", channel_request_find_subject(b->request));
 	return OK;
 }
 
@@ -210,7 +215,7 @@ static int add_key_converter(struct builder *b, char *why)
 		set_text(b, "key.converter", "schema");
 		return add_registry(b, why);
 	}
-	if (!keys[0] && json_object_get(b->settings, "schema.registry.url"))
+	if (!keys[0] && b->uses_registry)
 		set_text(b, "key.converter", "auto");
 	return OK;
 }
@@ -329,7 +334,7 @@ static int add_destination(struct builder *b, char *why)
 int channel_configuration_build(const struct managed_channel *channel, json_t **ret, char *why)
 {
 	struct builder b = { channel->control, channel->record, channel_get_request(channel->record), json_object(),
-			     json_object() };
+			     json_object(), .uses_registry = false };
 	json_t *configuration = json_pack("{s:o, s:o}", "settings", b.settings, "files", b.files);
 	int err = add_destination(&b, why);
 

@@ -5,7 +5,8 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "control/registries.h"
+#include "control/schemas/own_registry.h"
+#include "control/schemas/registries.h"
 #include "os/work_os.h"
 
 #define RETRY_MS 2000
@@ -62,11 +63,14 @@ static void on_asked(struct work *work)
 		note_failure(lookup);
 }
 
-static void begin_attempt(struct subject_lookup *lookup, const json_t *registry)
+static void begin_attempt(struct subject_lookup *lookup, json_t *registry)
 {
 	struct control_channels *shared = &lookup->channel->control->channels;
 
-	lookup->registry = registries_open(registry, lookup->why);
+	if (own_registry_is_record(registry))
+		lookup->registry = own_registry_open(lookup->channel->control, registry, NULL, NULL);
+	else
+		lookup->registry = registries_open(registry, lookup->why);
 	if (!lookup->registry) {
 		note_failure(lookup);
 		return;
@@ -85,7 +89,7 @@ int channel_subject_resolve(struct managed_channel *channel, char *why)
 	if (strcmp(channel_request_get_columns(channel_get_request(record)), "AUTO") != 0 ||
 	    channel_get_found_subject(record))
 		return OK;
-	const json_t *registry = channels_find_registry(channel->control, channel_get_cluster_arn(record));
+	json_t *registry = channels_find_registry(channel->control, channel_get_cluster_arn(record));
 
 	snprintf(why, CONTROL_WHY_BYTES, "the schema registry has not responded yet");
 	if (!registry) {

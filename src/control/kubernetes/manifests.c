@@ -279,7 +279,10 @@ static void add_port(json_t *ports, enum node_port port)
 	json_array_append_new(ports, json_pack("{s:o, s:i}", "name", json_sprintf("tcp-%d", (int)port), "port", port));
 }
 
-/* The ports do not depend on the cluster's settings, so that a Service stays right during a rolling change. */
+/*
+ * Kafka's ports do not depend on the cluster's settings, so that a Service stays right during a rolling change. The
+ * registry's are added only where it is on, since every port takes up a listener of a load balancer.
+ */
 static json_t *build_ports(const struct node *node, enum service_kind kind)
 {
 	json_t *ports = json_array();
@@ -287,6 +290,8 @@ static json_t *build_ports(const struct node *node, enum service_kind kind)
 	for (enum listener_kind which = 0; which < LISTENER_N; which++) {
 		enum node_port port = listener_types[which].port;
 
+		if (node_port_is_for_registry(port) && !listeners_have_registry(cluster_get_spec(node->cluster)))
+			continue;
 		if (listener_types[which].kind == node->kind && node_port_is_public(port) == (kind == SERVICE_PUBLIC) &&
 		    (kind != SERVICE_PRIVATE || node_port_is_for_private_clients(port)))
 			add_port(ports, port);

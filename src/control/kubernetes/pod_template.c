@@ -51,14 +51,16 @@ static void listen_on_any_address(const struct node *node, json_t *settings)
 			json_object_set_new(settings, "zookeeper-tls-listen", build_any_address(PORT_ZOOKEEPER_TLS));
 		return;
 	}
-	for (enum listener_kind which = 0; which < LISTENER_N; which++)
-		if (listener_types[which].kind == NODE_BROKER && listeners_is_open(spec, which))
+	for (enum listener_kind which = 0; which <= LISTENER_REPLICATION; which++)
+		if (listeners_is_open(spec, which))
 			len += (size_t)snprintf(listeners + len, sizeof listeners - len, "%s%s://:%d",
 						len > 0 ? "," : "", listener_types[which].name,
 						(int)listener_types[which].port);
 	if (!json_object_get(settings, "advertised.listeners"))
 		json_object_set(settings, "advertised.listeners", json_object_get(settings, "listeners"));
 	json_object_set_new(settings, "listeners", json_string(listeners));
+	if (listeners_have_registry(spec))
+		json_object_set_new(settings, "schema.registry.listeners", listeners_format_registry(node, true));
 	json_object_set_new(settings, "metrics.listeners", settings_has_open_monitoring(node->cluster) ?
 			    json_sprintf(":%d,:%d", PORT_METRICS, PORT_OPEN_MONITORING) :
 			    build_any_address(PORT_METRICS));

@@ -50,7 +50,7 @@ static void catch_up_tiering(struct cluster *cluster, const struct meta *meta)
 
 static void adopt_published_ports(struct node *node, const struct meta_broker *broker)
 {
-	for (enum listener_kind which = 0; which < LISTENER_N; which++)
+	for (enum listener_kind which = 0; which < LISTENER_REPLICATION; which++)
 		for (int i = 0; broker && i < broker->ep_n; i++)
 			if (node_port_is_for_private_clients(listener_types[which].port) &&
 			    strcmp(broker->ep[i].listener, listener_types[which].name) == 0)

@@ -57,7 +57,7 @@ def decode_records(browser, registry):
         ],
     )
     browser.open("/clusters/_dev/schemas")
-    browser.click("Set registry")
+    browser.click("Use another registry")
     browser.submit("Save", url=registry.url, username="u", password="secret-word")
     browser.click("proto-value")
     browser.see("message Customer", ".schema")
@@ -307,7 +307,7 @@ def test_schemas_transactions_groups_and_access():
         browser.open("/clusters/_dev/schemas")
         browser.click("Remove registry")
         browser.submit("Remove")
-        browser.see("No schema registry")
+        browser.see("No subjects")
         mark_aborted_records(browser)
         download_and_send_again(browser)
         follow_groups(browser)

@@ -123,7 +123,7 @@ void bed_open(const char *settings)
 		       ntohs(address.sin_port), settings);
 	cr_assert(properties_parse(&list, "test", text, strlen(text), bed.why, sizeof bed.why) == OK);
 	decoder_free(bed.decoder);
-	bed.decoder = decoder_open(&list, bed.why);
+	bed.decoder = decoder_open(&list, NULL, bed.why);
 	properties_release(&list);
 	cr_assert(bed.decoder, "%s", bed.why);
 	bed_set_table("[]", true);

@@ -91,7 +91,8 @@ Test(decoder, wrong_settings_are_named)
 
 		cr_assert(properties_parse(&list, "f", cases[i][0], strlen(cases[i][0]), bed.why,
 					   sizeof bed.why) == OK);
-		cr_expect(!decoder_open(&list, bed.why) && strstr(bed.why, cases[i][1]) == bed.why, "%s", bed.why);
+		cr_expect(!decoder_open(&list, NULL, bed.why) && strstr(bed.why, cases[i][1]) == bed.why, "%s",
+			  bed.why);
 		properties_release(&list);
 	}
 	cr_expect(decoder_knows_setting("bearer.auth.token") && !decoder_knows_setting("value.schema"));

@@ -63,6 +63,7 @@ bool api_serves(const struct kafka_api *api, int16_t version)
 	case API_AGENT:
 	case API_MIRROR:
 	case API_TIER:
+	case API_REGISTRY:
 	case API_GROUPS: return true;
 	case API_NONE: return false;
 	}
@@ -93,6 +94,16 @@ static bool may_be_stale(const struct kafka_api *api)
 	}
 }
 
+static void route_to_registry(struct req *q)
+{
+	const struct call_registry_response refusal = { .error_code = KAFKA_UNSUPPORTED_VERSION };
+
+	if (q->w->registry)
+		relay_request(q->w->registry, q);
+	else
+		req_answer(q, &wire_call_registry_response, &refusal);
+}
+
 static void route(struct req *q)
 {
 	struct worker *w = q->w;
@@ -114,6 +125,9 @@ static void route(struct req *q)
 		break;
 	case API_TIER:
 		relay_request(w->backup, q);
+		break;
+	case API_REGISTRY:
+		route_to_registry(q);
 		break;
 	case API_NONE:
 		req_close(q);

@@ -87,6 +87,8 @@ static bool is_advertised(const struct worker *w, const struct kafka_api *api)
 	/* A client that sees these asks for its subscriptions every few minutes. */
 	if (api->key == KAFKA_GET_TELEMETRY_SUBSCRIPTIONS || api->key == KAFKA_PUSH_TELEMETRY)
 		return w->im && w->limits.features.has_subscriptions;
+	if (api->served_by == API_REGISTRY)
+		return w->registry != NULL;
 	return api_serves(api, api->max);
 }
 

@@ -11,7 +11,7 @@
 #include "control/feature_level.h"
 #include "control/monitor.h"
 #include "control/operations/channels.h"
-#include "control/registries.h"
+#include "control/schemas/registries.h"
 #include "control/security/credentials.h"
 #include "control/store/store.h"
 

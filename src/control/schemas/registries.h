@@ -3,8 +3,8 @@
  *
  * The record of one, by the cluster's name: clusterArn, url, username, password, token, trustedCertificates (PEM).
  */
-#ifndef CONTROL_REGISTRIES_H
-#define CONTROL_REGISTRIES_H
+#ifndef CONTROL_SCHEMAS_REGISTRIES_H
+#define CONTROL_SCHEMAS_REGISTRIES_H
 
 #include "control/control.h"
 #include "schema/registry.h"
@@ -13,10 +13,12 @@
 
 /* A new string, or NULL if no cluster has this name. */
 json_t *registries_format_cluster_arn(const struct control *control, const char *name);
-/* The record, or NULL. */
+/* The record that was set, or NULL. */
 json_t *registries_find(const struct control *control, const char *name);
+/* That, or else the record of own_registry.h if the cluster is not attached and its brokers run a registry. */
+json_t *registries_choose(const struct control *control, const char *name);
 void registries_forget(struct control *control, const char *name);
-/* As registry_open(), from such a record. */
+/* As registry_open(), from a record that was set. */
 struct registry *registries_open(const json_t *record, char *why);
 
 #endif

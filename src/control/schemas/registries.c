@@ -1,10 +1,11 @@
 /* registries.c - see registries.h. */
-#include "control/registries.h"
+#include "control/schemas/registries.h"
 
 #include <string.h>
 
 #include "control/attached.h"
-#include "control/cluster.h"
+#include "control/listeners.h"
+#include "control/schemas/own_registry.h"
 #include "control/store/records.h"
 #include "control/store/store.h"
 
@@ -28,6 +29,24 @@ json_t *registries_find(const struct control *control, const char *name)
 
 	json_decref(arn);
 	return is_current ? record : NULL;
+}
+
+static bool runs_own_registry(const struct control *control, const char *name)
+{
+	const struct cluster *cluster = cluster_find(control, cluster_record_get_name, name);
+
+	if (cluster)
+		return listeners_have_registry(cluster_get_spec(cluster));
+	return control->channels.dev_registry && strcmp(name, DEV_CLUSTER_NAME) == 0;
+}
+
+json_t *registries_choose(const struct control *control, const char *name)
+{
+	json_t *record = registries_find(control, name);
+
+	if (record || !runs_own_registry(control, name))
+		return record;
+	return own_registry_get_record(control, name);
 }
 
 void registries_forget(struct control *control, const char *name)
