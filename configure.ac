@@ -55,7 +55,7 @@ AC_DEFUN([MOLDAU_OPTIONAL], [
   * $4, for which it needs $5"])
 	AM_CONDITIONAL([HAVE_$2], [test $have_$1 = yes])])
 MOLDAU_OPTIONAL([yaml], [YAML], [PKG_CHECK_MODULES([YAML], [yaml-0.1 >= 0.2.2], [have_yaml=yes], [:])],
-	[kubeconfig files], [libyaml (libyaml-dev)])
+	[moldau apply and kubeconfig files], [libyaml (libyaml-dev)])
 # Amazon Linux 2023 has no package of it. Its module was renamed in version 6.
 MOLDAU_OPTIONAL([msgpack], [MSGPACK], [
 	PKG_CHECK_MODULES([MSGPACK], [msgpack >= 3.1], [have_msgpack=yes],

@@ -138,6 +138,8 @@ int cmd_perf(int argc, char **argv);
 int cmd_groups(int argc, char **argv);
 int cmd_transactions(int argc, char **argv);
 int cmd_configs(int argc, char **argv);
+int cmd_apply(int argc, char **argv);
+int cmd_export(int argc, char **argv);
 int cmd_acls(int argc, char **argv);
 int cmd_users(int argc, char **argv);
 int cmd_quotas(int argc, char **argv);

@@ -138,6 +138,8 @@ static const struct {
 	{ "top --sort", NULL, "bytes requests errors throttled" },
 	{ "@(top|clients) --@(broker|limit|interval|since|principal|client-id|address)", NULL, "" },
 	{ "consume --filter", NULL, "" },
+	{ "@(apply|export) --only", NULL, "topics access subjects" },
+	{ "apply --allow-data-loss", offer_topics, NULL },
 	{ "schemas --type", NULL, "avro protobuf json" },
 	{ "schemas --set", NULL,
 	  "BACKWARD BACKWARD_TRANSITIVE FORWARD FORWARD_TRANSITIVE FULL FULL_TRANSITIVE NONE default" },
@@ -154,7 +156,7 @@ static const struct {
 	{ "clusters * 1", offer_clusters, NULL },
 	{ "channels * 1", offer_channels, NULL },
 	{ "profile * 1", offer_profiles, NULL },
-	{ "log *", offer_files, NULL },
+	{ "@(log|apply) *", offer_files, NULL },
 	{ "hosts * 1", offer_files, NULL },
 };
 

@@ -41,7 +41,7 @@ moldau_SOURCES += %D%/hosts/edits.c %D%/hosts/edits.h
 moldau_SOURCES += %D%/hosts/rollout/apply.c %D%/hosts/rollout/apply.h %D%/hosts/rollout/client_check.c %D%/hosts/rollout/client_check.h %D%/hosts/rollout/rollout.c %D%/hosts/rollout/rollout.h
 moldau_CPPFLAGS = $(AM_CPPFLAGS) -DSBINDIR='"$(sbindir)"'
 moldau_CFLAGS = $(AM_CFLAGS) $(MSGPACK_CFLAGS)
-moldau_LDADD = $(BACKUP_LIBS) $(TIER_FORMAT_LIBS) src/group/libgroup.a $(PART_LIBS) $(CONSOLE_LIBS) $(LOG_LIBS) $(CLIENT_LIBS) $(CONTROLLER_LIBS) $(OS_LIBS) src/ipc/libipc.a src/wire/libwire.a src/wire/libcodec.a $(CONF_LIBS) $(BASE_LIBS) \
+moldau_LDADD = $(PLAN_LIBS) $(BACKUP_LIBS) $(TIER_FORMAT_LIBS) src/group/libgroup.a $(PART_LIBS) $(CONSOLE_LIBS) $(LOG_LIBS) $(CLIENT_LIBS) $(CONTROLLER_LIBS) $(OS_LIBS) src/ipc/libipc.a src/wire/libwire.a src/wire/libcodec.a $(CONF_LIBS) $(BASE_LIBS) \
 	$(CODEC_LIBS) $(JANSSON_LIBS) $(MSGPACK_LIBS)
 noinst_PROGRAMS += tools/build/wiregen
 tools_build_wiregen_SOURCES = %D%/build/wiregen.c

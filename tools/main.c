@@ -56,6 +56,8 @@ static const struct {
 	{ ACCESS, "users", cmd_users, "create a user for an application; list, set, delete SCRAM users" },
 	{ ACCESS, "quotas", cmd_quotas, "list, set, remove client quotas" },
 	{ ACCESS, "configs", cmd_configs, "describe and change the settings of brokers and topics" },
+	{ ACCESS, "apply", cmd_apply, "make topics, users, ACLs, quotas and schemas match a YAML file" },
+	{ ACCESS, "export", cmd_export, "write all of those as such a file" },
 	{ OPERATION, "dev", cmd_dev, "run a whole cluster (quorum and broker) in the foreground" },
 	{ OPERATION, "hosts", cmd_hosts, "set up a secured cluster on separate hosts; add and replace hosts" },
 	{ OPERATION, "health", cmd_health, "say whether the cluster is healthy, and what is wrong" },

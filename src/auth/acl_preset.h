@@ -14,7 +14,7 @@ struct acl_preset {
 	const char *name;		/* the option of `moldau users create` */
 	int8_t resource;
 	int8_t operations[ACL_PRESET_OPERATIONS_MAX];	/* unused ones are 0 */
-	const char *pattern;		/* the resource's name, with % for an application's id; NULL: the value itself */
+	const char *pattern;		/* its name, with % for an application's id; NULL: the value itself */
 };
 
 extern const struct acl_preset acl_presets[];

@@ -290,7 +290,7 @@ static void print_list(const struct cli *c, json_t *rows)
 	(void)fflush(stdout);
 	if (problems > 0)
 		cli_error("the ACLs with a problem never match, so they allow and deny nothing", NULL,
-			  "Add what was meant. Then remove them, with --resource-pattern-type literal for a name with *.");
+			  "Add what was meant, and remove them. A name with * needs --resource-pattern-type literal.");
 }
 
 static int list_acls(struct kc *k, const struct cli *c)
@@ -427,7 +427,8 @@ static bool is_removed(const struct bindings *b, const struct acl *acl)
 /* Says so if the principal of this filter keeps the filter's side, reading or writing, of some topic. */
 static int find_remaining_topic(struct kc *k, const struct bindings *b, const struct acl *filter, bool *ret_found)
 {
-	const struct acl topics = { ACL_TOPIC, ACL_ANY, ACL_ANY, ACL_ALLOW, STR_NULL, filter->principal, .host = STR_NULL };
+	const struct acl topics = { ACL_TOPIC, ACL_ANY, ACL_ANY, ACL_ALLOW,
+				    STR_NULL, filter->principal, .host = STR_NULL };
 	int needed = filter->resource == ACL_GROUP ? ACL_READ : ACL_WRITE;
 	struct describe_acls_response r;
 	int status = describe_matches(k, &topics, &r);
@@ -441,10 +442,11 @@ static int find_remaining_topic(struct kc *k, const struct bindings *b, const st
 				continue;
 			if (is_removed(b, &acl) || entry_check_acl(&acl))
 				continue;
-			printable_line(stderr, "moldau: kept the ACLs of %s %.*s, because %.*s may still %s the topic %.*s%s",
-				       acl_resource_name(filter->resource), TEXT_STR(filter->name), TEXT_STR(acl.principal),
-				       needed == ACL_READ ? "read" : "write to", TEXT_STR(acl.name),
-				       acl.pattern == ACL_PREFIXED ? "*" : "");
+			printable_line(stderr,
+				       "moldau: kept the ACLs of %s %.*s, because %.*s may still %s the topic %.*s%s",
+				       acl_resource_name(filter->resource), TEXT_STR(filter->name),
+				       TEXT_STR(acl.principal), needed == ACL_READ ? "read" : "write to",
+				       TEXT_STR(acl.name), acl.pattern == ACL_PREFIXED ? "*" : "");
 			printable_line(stderr, "  To remove them too, repeat the command without --topic.");
 			*ret_found = true;
 			return CLI_OK;

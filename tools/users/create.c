@@ -443,7 +443,7 @@ static int run_steps(struct creation *n)
 		status = print_configuration(n);
 	/* For both mechanisms, so that a replaced password works with neither. */
 	if (status == CLI_OK && n->stores_password)
-		status = users_store_password(n->k, n->c, n->password, 0);
+		status = users_store_password_of(n->k, n->c, n->user, n->password, 0);
 	if (status == CLI_OK)
 		status = wait_for_brokers(n);
 	return status;

@@ -187,7 +187,8 @@ int users_read_password(const struct cli *c, char ret[PASSWORD_BYTES])
 	return CLI_OK;
 }
 
-int users_store_password(struct kc *k, const struct cli *c, const char *password, enum scram_mechanism only)
+int users_store_password_of(struct kc *k, const struct cli *c, const char *user, const char *password,
+			    enum scram_mechanism only)
 {
 	int32_t iterations = users_iterations_option(c);
 	struct alter_user_scram_credentials_request_scram_credential_upsertion upsertions[2];
@@ -202,7 +203,10 @@ int users_store_password(struct kc *k, const struct cli *c, const char *password
 		crypto_os()->random(salts[m - 1], SALT_BYTES);
 		crypto_os()->pbkdf2(scram_digest(m), bytes_of_str(str_of(password)), salt, iterations, salted[m - 1]);
 		upsertions[q.upsertions_n++] = (struct alter_user_scram_credentials_request_scram_credential_upsertion){
-			.name = str_of(c->args[1]), .mechanism = (int8_t)m, .iterations = iterations, .salt = salt,
+			.name = str_of(user),
+			.mechanism = (int8_t)m,
+			.iterations = iterations,
+			.salt = salt,
 			.salted_password = { salted[m - 1], digest_bytes(scram_digest(m)) },
 		};
 	}
@@ -211,7 +215,7 @@ int users_store_password(struct kc *k, const struct cli *c, const char *password
 
 	/* With --bootstrap, the password may have changed in another cluster than the profile's. */
 	if (status == CLI_OK && login_file && is_selected(only, SCRAM_SHA_512) && !cli_has(c, "bootstrap"))
-		administrator_store_password(login_file, c->args[1], password);
+		administrator_store_password(login_file, user, password);
 	return status;
 }
 
@@ -233,7 +237,7 @@ static int set_user(struct kc *k, const struct cli *c)
 			add_row(rows, str_of(c->args[1]), m, iterations);
 	struct propagation propagation = propagation_begin(k);
 
-	return finish_change(c, &propagation, users_store_password(k, c, password, only), rows);
+	return finish_change(c, &propagation, users_store_password_of(k, c, c->args[1], password, only), rows);
 }
 
 static const char *get_text(const json_t *row, const char *key)

@@ -14,8 +14,9 @@ int users_create(struct kc *k, const struct cli *c);
 int users_check_name(const char *name);
 /* From --password-file, the terminal or the standard input. */
 int users_read_password(const struct cli *c, char ret[PASSWORD_BYTES]);
-/* Stores it for the user that the command line names, with one mechanism or, for 0, with both. */
-int users_store_password(struct kc *k, const struct cli *c, const char *password, enum scram_mechanism only);
+/* Stores it with one mechanism or, for 0, with both. */
+int users_store_password_of(struct kc *k, const struct cli *c, const char *user, const char *password,
+			    enum scram_mechanism only);
 
 /* That of --mechanism, or 0. Ends the program if the option names neither. */
 enum scram_mechanism users_mechanism_option(const struct cli *c);

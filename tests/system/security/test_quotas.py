@@ -352,12 +352,19 @@ def test_connection_rate(cluster):
     ("--user a controller_mutation_rate=1", "controller_mutation_rate is not supported"),
     ("--user a producer_byte_rate=0", "greater than 0"),
     ("--user a producer_byte_rate=1.5", "fractional"),
-    ("--ip nowhere connection_creation_rate=1", "not an IP address"),
     ("--ip 127.0.0.9 producer_byte_rate=1", "not supported for this entity"),
 ])
 def test_invalid_quotas_are_refused(cluster, arguments, words):
     result = cluster.moldau("quotas", "set", *arguments.split(), check=False)
     assert result.returncode == 1 and words in result.stderr
+
+
+def test_a_quota_for_a_host_name_is_refused_by_the_broker_too(cluster):
+    with cluster.connect("ADMIN").login("admin", "admin-secret") as admin:
+        response = admin.call("AlterClientQuotas", 1, entries=[{
+            "entity": [{"entity_type": "ip", "entity_name": "nowhere"}],
+            "ops": [{"key": "connection_creation_rate", "value": 1.0}]}])
+    assert "not an IP address" in response["entries"][0]["error_message"]
 
 
 def test_configs_command(cluster):

@@ -1,0 +1,262 @@
+"""moldau apply and moldau export, on two brokers with ACLs. The user ci is no super user, and logs in with SCRAM."""
+import contextlib
+import json
+import os
+import random
+import re
+import subprocess
+import textwrap
+import time
+from pathlib import Path
+
+import pytest
+
+from harness import declared, manual, secured
+from harness.authorization_table import USERS
+from harness.cluster import BUILD, wait_for
+from harness.timing import scaled
+
+SCRAM_MODULE = "org.apache.kafka.common.security.scram.ScramLoginModule required"
+ADMINISTRATORS = """
+users:
+  ci:
+    password: {env: CI}
+    acls: [{allow: All, cluster: true, topic: '*'}]
+  reviewer:
+    password: {env: CI}
+    acls: [{allow: [Describe, DescribeConfigs], cluster: true, topic: '*'}]
+  outsider:
+    password: {env: CI}
+"""
+SECRETS = {"CI": "ci-secret", **declared.PASSWORDS}
+ROUNDS = int(os.getenv("APPLY_ROUNDS", "6"))
+
+
+class Shop:
+    def __init__(self, cluster):
+        self.cluster = cluster
+        result = cluster.command("ADMIN", cluster.admin_properties, "apply", "-", stdin=ADMINISTRATORS, env=SECRETS)
+        assert result.returncode == 0, result.stderr
+
+    def options(self, user):
+        properties = self.cluster.properties(user, {
+            "security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512", "ssl.truststore.type": "PEM",
+            "ssl.truststore.location": self.cluster.ca.certificate,
+            "sasl.jaas.config": f'{SCRAM_MODULE} username="{user}" password="{SECRETS["CI"]}";'})
+        return ["--bootstrap", self.cluster.address("SCRAM"), "--command-config", properties]
+
+    def run(self, *args, stdin=None, user="ci", status=0, env=None):
+        result = subprocess.run([f"{BUILD}/moldau", *args, *self.options(user)], input=stdin, text=True, check=False,
+                                capture_output=True, timeout=scaled(120), env=SECRETS if env is None else env)
+        said = result.stdout + result.stderr
+        assert result.returncode == status, said
+        assert not any(secret in said for secret in SECRETS.values())
+        return said if status else result.stdout
+
+    def apply(self, text, *args, **options):
+        return self.run("apply", "-", *args, stdin=text, **options)
+
+    def export(self):
+        return json.loads(self.run("export", "--output", "json"))
+
+    def admin(self, broker=None):
+        return secured.Connection(self.cluster.address("ADMIN", broker)).login("admin", USERS["admin"])
+
+    def find_password(self, user):
+        for password in declared.PASSWORDS.values():
+            with contextlib.suppress(AssertionError, OSError), self.cluster.connect("SCRAM") as connection:
+                connection.login(user, password)
+                return password
+        return None
+
+
+@pytest.fixture(scope="module", name="shop")
+def shop_fixture():
+    for cluster in secured.serve(brokers=2, settings={"workers": 1}):
+        yield Shop(cluster)
+
+
+def test_a_file_is_planned_applied_and_changed(shop):
+    first = """
+topics:
+  orders: {partitions: 2, config: {retention.ms: 1000000000, max.message.bytes: 5000}}
+  payments:
+users:
+  billing: {password: {env: FIRST}, consume: [orders, payments], groups: [billing], quotas: {producer_byte_rate: 10}}
+"""
+    assert "+ user billing: Allow Read on Topic payments" in shop.apply(first, "--dry-run", "--exit-code", status=4)
+    assert "billing" not in shop.export()["users"]
+    shop.apply(first)
+    assert shop.apply(first, "--dry-run", "--exit-code") == "No changes.\n"
+    second = """
+topics:
+  orders: {partitions: 3, config: {retention.ms: 2000000000}}
+users:
+  billing: {password: {env: SECOND}, consume: [orders], groups: [billing]}
+"""
+    plan = json.loads(shop.apply(second, "--dry-run", "--output", "json"))
+    assert [(c["name"], c["field"], c["old"], c["new"]) for c in plan["changes"]] == [
+        ("orders", "retention.ms", "1000000000", "2000000000"), ("orders", "max.message.bytes", "5000", None),
+        ("orders", "partitions", "2", "3"), ("billing", "password", None, "from $SECOND"),
+        ("billing", "acl", "Allow Read on Topic payments", None),
+        ("billing", "acl", "Allow Describe on Topic payments", None),
+        ("user=billing", "producer_byte_rate", "10", None)]
+    assert "keys of orders will move" in shop.apply(second)
+    exported = shop.export()
+    assert exported["users"]["billing"] == {"consume": ["orders"], "groups": ["billing"]}
+    assert exported["topics"]["orders"]["partitions"] == 3 and "payments" in exported["topics"]
+    assert shop.find_password("billing") == SECRETS["SECOND"]
+
+
+@pytest.mark.parametrize("name, change, words", [
+    ("deleted", "{absent: true}", "it has about 3 records"),
+    ("shortened", "{config: {retention.ms: 1}}", "now about 3 of 3 records"),
+    ("reset", "{}", "older than 604800000 ms are deleted (now about 0 of 3 records)"),
+    ("compacted", "{config: {retention.ms: -1, cleanup.policy: compact}}", "only the last record of each key"),
+])
+def test_records_are_deleted_only_with_the_topics_name(shop, name, change, words):
+    shop.apply(f"topics: {{{name}: {{partitions: 2, config: {{retention.ms: -1}}}}}}")
+    shop.run("produce", name, stdin="a\nb\nc\n")
+    before = shop.export()
+    text = f"topics: {{{name}: {change}, beside-{name}: }}"
+    for options in [], ["--dry-run"], ["--allow-data-loss", "another"]:
+        assert words in shop.apply(text, *options, status=1)
+    assert shop.export() == before
+    shop.apply(text, "--allow-data-loss", name)
+    assert shop.export()["topics"].get(name) != before["topics"][name]
+
+
+@pytest.mark.parametrize("part, words", [
+    ("topics: {wide: {replication-factor: 9}}", "-:3: the cluster refuses the change of wide"),
+    ("topics: {fixed: {partitions: 1}}", "cannot lose any"),
+    ("topics: {fixed: {replication-factor: 2}}", "replication factor 1, not 2"),
+    ("topics: {fixed: {config: {retention.sm: 1}}}", '-:3: unknown topic setting "retention.sm"; did you mean'),
+    ("topics: {fixed: {config: {segment.bytes: 1}}}", "INVALID_CONFIG"),
+    ("users: {'bob ': {acls: [{deny: Read, topic: pii}]}}", "never matches"),
+    ("users: {ci: {password: {env: CI}}}", "needs --allow-lockout"),
+    ("users: {ci: {password: {env: FIRST}, acls: [{allow: All, cluster: true, topic: '*'}]}}", "needs --allow-lockout"),
+    ("users: {ci: {absent: true}}", "logged in as ci"),
+])
+def test_one_fault_stops_the_whole_plan(shop, part, words):
+    shop.apply("topics: {fixed: {partitions: 2, replication-factor: 1}}")
+    before = shop.export()
+    assert words in shop.apply(f"users: {{early: {{consume: fixed}}}}\n---\n{part}", status=1)
+    assert shop.export() == before
+
+
+def test_a_reviewer_needs_neither_secrets_nor_the_permission_to_change(shop):
+    text = ADMINISTRATORS + "  new: {password: {env: FIRST}, consume: a}\ntopics: {reviewed: }"
+    plan = shop.apply(text, "--dry-run", user="reviewer", env={})
+    assert "+ topic reviewed" in plan and "the password of ci was not compared" in plan
+    assert "nothing was changed" in shop.apply(text, user="reviewer", status=1)
+    assert "FIRST: this environment variable is not set" in shop.apply(text, env={"CI": SECRETS["CI"]}, status=2)
+
+
+def test_a_topic_that_the_caller_cannot_see_is_not_taken_for_absent(shop):
+    shop.apply("topics: {hidden: }")
+    assert "TOPIC_AUTHORIZATION_FAILED" in shop.apply("topics: {hidden: {absent: true}}", user="outsider", status=1)
+
+
+def test_a_password_is_stored_again_where_it_cannot_be_compared(shop):
+    shop.apply("users: {rotated: {password: {env: FIRST}}}")
+    result = shop.cluster.command("ADMIN", shop.cluster.admin_properties, "apply", "-", env=SECRETS,
+                                  stdin="users: {rotated: {password: {env: SECOND}}}")
+    assert result.returncode == 0 and "stored again" in result.stdout
+    assert shop.find_password("rotated") == SECRETS["SECOND"]
+
+
+def test_a_directory_is_one_plan(shop, tmp_path):
+    assert "has no file" in shop.run("apply", tmp_path, status=2)
+    (tmp_path / "team").mkdir()
+    (tmp_path / ".hidden.yaml").write_text("nonsense")
+    (tmp_path / "a.yml").write_text("topics: {of-a: }")
+    (tmp_path / "team/secret").write_bytes(b"\xef\xbb\xbf" + SECRETS["FIRST"].encode() + b"\r\n")
+    (tmp_path / "team/b.yaml").write_text("users:\r\n  of-b:\r\n    password: {file: secret}\r\n", encoding="utf-16")
+    shop.run("apply", tmp_path)
+    assert "of-a" in shop.export()["topics"] and shop.find_password("of-b") == SECRETS["FIRST"]
+    (tmp_path / "team/c.yaml").write_text("topics:\n  of-a:\n")
+    assert re.search(r"c.yaml:2: the topic of-a is also declared at .*a.yml:1", shop.run("apply", tmp_path, status=2))
+
+
+def test_applying_an_export_changes_nothing(shop):
+    names = ["007", "no", "null", "~", "a: b", "#", "*", "x*", "<<", "<default>", "é\U0001f600", "a,b", " a", "a\nb\n",
+             "\x1b[2J\u202e", "'\"\\"]
+    with shop.admin() as admin:
+        admin.call("CreateAcls", 3, creations=[
+            {"resource_type": 3, "resource_name": name, "resource_pattern_type": pattern, "host": host,
+             "principal": f"User:{name}", "operation": 3, "permission_type": 3}
+            for name in names for pattern in (3, 4) for host in ("*", "app.example")])
+        admin.call("AlterClientQuotas", 1, entries=[
+            {"entity": [{"entity_type": kind, "entity_name": name} for kind in kinds],
+             "ops": [{"key": "request_percentage", "value": 0.1}, {"key": "producer_byte_rate", "value": 2.0**63}]}
+            for name in [None, *names] for kinds in (["user"], ["user", "client-id"])])
+    shop.apply("topics: {'1.0': {config: {cleanup.policy: [compact, delete], preallocate: true}}, 'null': }")
+    wait_for("both brokers have it", lambda: "007" in shop.export()["users"])
+    assert set(names) <= set(shop.export()["users"])
+    for form in "table", "json":
+        plan = shop.apply(shop.run("export", "--output", form), "--dry-run", "--exit-code")
+        assert plan.endswith("No changes.\n") and "\x1b" not in plan
+
+
+def test_the_json_schema_has_the_readers_keys(shop):
+    schema = json.loads((manual.TOP / "docs/reference/apply.schema.json").read_text())
+    places = {"topic": "topics: {a: %s}", "user": "users: {a: %s}", "acl": "users: {a: {acls: [%s]}}",
+              "quota": "quotas: [%s]", "subject": "subjects: {a: %s}", "reference": "subjects: {a: {references: [%s]}}"}
+    for name, place in places.items():
+        said = shop.apply(place % "{zzzzzzzzzzzzzzzz: 1}", status=2)
+        keys = re.split(", | or ", re.search("or use (.*)", said)[1])
+        assert set(keys) == set(schema["definitions"][name]["properties"])
+
+
+def test_the_manual(shop, tmp_path):
+    page = manual.TOP / "docs/applications/git.md"
+    first, users, workflow = (text for _, kind, text in manual.BLOCK.findall(page.read_text()) if kind == "yaml")
+    _, address, _, properties = shop.options("ci")
+    path = f"{os.path.abspath(BUILD)}:/usr/bin:/bin"
+    (tmp_path / "kafka.yaml").write_text(first)
+    manual.run_in_one_shell(manual.examples(page, "run by tests/system/command/test_apply_files.py"), cwd=tmp_path,
+                            env={"PATH": path, "MOLDAU_BOOTSTRAP": address, "MOLDAU_COMMAND_CONFIG": properties})
+    shop.apply(users)
+    (tmp_path / "kafka").mkdir()
+    (tmp_path / "kafka/all.yaml").write_text(first)
+    (tmp_path / "kafka.yaml").unlink()
+    scripts = [textwrap.dedent(script) for script in re.findall(r"run: \|\n((?: {10}.*\n)+)", workflow)]
+
+    def run_job(script, user, **secrets):
+        shop.run("users", "set", user, stdin=SECRETS["CI"])
+        login = Path(shop.options(user)[-1]).read_text() + f"bootstrap.servers={address}"
+        environment = {"PATH": path, "LOGIN": login, "GITHUB_STEP_SUMMARY": "summary", **secrets}
+        return manual.Example(page, "CI", "", script).execute(cwd=tmp_path, env=environment)
+
+    assert run_job(scripts[0], "ci-plan").returncode == 1
+    assert "cannot lose any" in (tmp_path / "summary").read_text()
+    (tmp_path / "kafka/all.yaml").write_text(first.replace("partitions: 6", "partitions: 12"))
+    assert run_job(scripts[0], "ci-plan").returncode == 0
+    assert "+ user accounting: Allow Read on Topic refunds" in (tmp_path / "summary").read_text()
+    assert "Applied." in run_job(scripts[1], "ci-apply", ACCOUNTING_PASSWORD="another").stdout
+
+
+def kill_during(command, rng):
+    """The first output is the plan, after which the changes begin. Returns whether the command was still running."""
+    with subprocess.Popen(command, env=SECRETS, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
+        process.stdout.read(1)
+        time.sleep(rng.random() ** 2 * 0.15)
+        process.kill()
+    return process.returncode < 0
+
+
+def test_random_files_and_kills_leave_the_last_file(shop, tmp_path):
+    seed = int(os.getenv("APPLY_SEED", "1"))
+    rng, state, path, kills = random.Random(seed), declared.State(), tmp_path / "file.json", 0
+    arguments = ["apply", path, "--allow-data-loss", "r-*"]
+    for turn in range(ROUNDS):
+        file = declared.make_file(rng, state)
+        path.write_text(json.dumps(file))
+        for _ in range(rng.randrange(1, 4)):
+            kills += kill_during([f"{BUILD}/moldau", *arguments, *shop.options("ci")], rng)
+        shop.run(*arguments)
+        declared.expect(state, file)
+        for broker in shop.cluster.brokers.values():
+            with shop.admin(broker) as admin:
+                assert declared.observe(admin, shop.find_password) == state, (seed, turn, file)
+    assert kills > 0

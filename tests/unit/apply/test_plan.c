@@ -1,0 +1,316 @@
+/* test_plan.c - the reader and the planner of `moldau apply`: examples, and the invariants of plan.h on seeded ACLs. */
+#include <criterion/criterion.h>
+
+#include "auth/authorizer.h"
+#include "base/rng.h"
+#include "base/text.h"
+#include "tools/apply/plan.h"
+
+static struct arena arena;
+
+static void begin(void)
+{
+	pool_init(&arena);
+}
+
+static void end(void)
+{
+	arena_release(&arena);
+}
+
+TestSuite(apply, .init = begin, .fini = end);
+
+static struct spec *read_text(const char *text)
+{
+	struct spec *spec = pool_array(&arena, 1, sizeof *spec);
+
+	spec->errors.arena = &arena;
+	const struct tree *documents = yaml_tree_parse(str_of(text), "f", &spec->errors);
+
+	if (documents)
+		spec_read(spec, "f", documents);
+	if (spec->errors.n == 0)
+		spec_finish(spec, SPEC_ALL);
+	return spec;
+}
+
+static struct spec *read_valid(const char *text)
+{
+	struct spec *spec = read_text(text);
+
+	cr_assert_eq(spec->errors.n, 0, "%s: %s", text, spec->errors.n > 0 ? spec->errors.v->text : "");
+	return spec;
+}
+
+/* The cluster to which this file was applied, as seen by the user ci. */
+static struct live *make_live(const char *text)
+{
+	const struct spec *spec = read_valid(text);
+	struct live *live = pool_array(&arena, 1, sizeof *live);
+
+	*live = (struct live){ &arena, .caller = { LIVE_CALLER_NAMED, STR("ci"), STR_NULL }, .super_users = STR_NULL };
+	for (int32_t i = 0; i < spec->topics_n; i++) {
+		struct live_topic topic = { spec->topics[i].entry.name, spec->topics[i].partitions, 3, 3, NULL, 0 };
+
+		for (int32_t j = 0; j < spec->topics[i].settings_n; j++)
+			pool_push(&arena, topic.settings, topic.settings_n,
+				  (struct live_setting){ spec->topics[i].settings[j].name,
+							 spec->topics[i].settings[j].value });
+		pool_push(&arena, live->topics, live->topics_n, topic);
+	}
+	for (int32_t i = 0; i < spec->acls_n; i++) {
+		pool_push(&arena, live->acls, live->acls_n, spec->acls[i].acl);
+		live->acls[i].name = pool_copy(&arena, live->acls[i].name);
+	}
+	return live;
+}
+
+static struct plan make_plan(const struct live *live, const char *text)
+{
+	struct plan plan;
+
+	plan_make(read_valid(text), live, &plan);
+	return plan;
+}
+
+Test(apply, a_mistake_is_an_error_with_its_line)
+{
+	static const struct {
+		const char *text;
+		int line;
+		const char *words;
+	} cases[] = {
+		{ "topic:\n  a:\n", 1, "did you mean \"topics\"" },
+		{ "topics:\n  a:\n    partitons: 3\n", 3, "did you mean \"partitions\"" },
+		{ "topics:\n  a:\n  partitions: 3\n", 3, "must be a mapping" },
+		{ "topics:\n  a:\n    retention.ms: 3\n", 3, "belongs below" },
+		{ "topics:\n  a:\n    partitions: 1,000\n", 3, "whole number" },
+		{ "topics:\n  a:\n    config:\n      retention.ms:\n", 4, "needs a single value" },
+		{ "topics:\n  - name: a\n", 1, "no dash" },
+		{ "topics:\n\ta:\n", 2, "tab" },
+		{ "topics:\n  a:\n  b:\n  a:\n", 4, "already on line 2" },
+		{ "topics:\n  a:\n---\ntopics:\n  a:\n", 5, "also declared at f:2" },
+		{ "topics:\n  a: {absent: true, partitions: 1}\n", 2, "no other keys" },
+		{ "topics:\n  a: {absent: yes}\n", 2, "true or false" },
+		{ "topics:\n  __consumer_offsets:\n", 2, "its own state" },
+		{ "users:\n  a:\n    consume: [*]\n", 3, "needs quotes" },
+		{ "users:\n  a:\n    groups: b, c\n", 3, "list of names" },
+		{ "users:\n  a:\n    password: hunter2\n", 3, "does not belong" },
+		{ "users:\n  a:\n    password: {hunter2}\n", 3, "does not belong" },
+		{ "users:\n  a:\n    password: !env hunter2\n", 3, "tags" },
+		{ "users:\n  a:\n    acls: [{deny: Read}]\n", 3, "needs a topic" },
+		{ "users:\n  a:\n    acls: [{deny: [], topic: t}]\n", 3, "one operation" },
+		{ "users:\n  a:\n    acls: [{deny: Raed, topic: t}]\n", 3, "unknown operation" },
+		{ "quotas:\n  - {user: a, producer_byte_rate: 10MB}\n", 2, "without a unit" },
+		{ "topics:\n<<<<<<< HEAD\n  a:\n", 3, "YAML" },
+		{ "a: &a [[[[[[[[[[[[[[[[[[1]]]]]]]]]]]]]]]]]]\n", 1, "too deeply" },
+		{ "x-a: &a [1,1,1,1,1,1,1,1,1,1,1,1,1]\nx-b: &b [*a,*a,*a,*a,*a,*a,*a,*a,*a,*a,*a,*a,*a]\n"
+		  "x-c: &c [*b,*b,*b,*b,*b,*b,*b,*b,*b,*b,*b,*b,*b]\nx-d: &d [*c,*c,*c,*c,*c,*c,*c,*c,*c,*c,*c,*c,*c]\n"
+		  "x-e: &e [*d,*d,*d,*d,*d,*d,*d,*d,*d,*d,*d,*d,*d]\n"
+		  "x-f: &f [*e,*e,*e,*e,*e,*e,*e,*e,*e,*e,*e,*e,*e]\n",
+		  6, "expand too far" },
+	};
+
+	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+		const struct diagnostics *errors = &read_text(cases[i].text)->errors;
+
+		cr_assert_eq(errors->n, 1, "%s: %d errors", cases[i].text, errors->n);
+		cr_expect(errors->v->place.line == cases[i].line && strstr(errors->v->text, cases[i].words),
+			  "%s: line %d: %s", cases[i].text, errors->v->place.line, errors->v->text);
+		cr_expect_null(strstr(errors->v->text, "hunter2"));
+	}
+}
+
+Test(apply, a_merged_key_yields_to_the_mappings_own)
+{
+	const struct spec *spec = read_valid("x-a: &a {retention.ms: 1, segment.ms: 2}\n"
+					     "topics: {007: {config: {retention.ms: 3, <<: *a}}}\n");
+
+	cr_assert(str_is(spec->topics->entry.name, "007") && spec->topics->settings_n == 2);
+	cr_assert(str_is(spec->topics->settings[0].value, "3") && str_is(spec->topics->settings[1].value, "2"));
+}
+
+Test(apply, an_empty_file_changes_nothing)
+{
+	const struct live *live = make_live("topics: {a: {config: {retention.ms: 1}}}\nusers: {b: {consume: a}}");
+
+	cr_assert_eq(make_plan(live, "").changes_n, 0);
+	cr_assert_eq(make_plan(live, "# nothing\n---\ntopics:\nusers:\n").changes_n, 0);
+}
+
+Test(apply, settings_that_delete_records_are_hazards)
+{
+	static const struct {
+		const char *before, *after;
+		bool knows_defaults;
+		int changes, hazards;
+	} cases[] = {
+		{ "retention.ms: 2000", "retention.ms: 1000", true, 1, 1 },
+		{ "retention.ms: 1000", "retention.ms: 2000", true, 1, 0 },
+		{ "retention.ms: -1", "retention.ms: 9000000000", true, 1, 1 },
+		{ "retention.ms: 1000", "retention.ms: -1", false, 1, 0 },
+		{ "retention.ms: 9000", "", true, 1, 1 },
+		{ "retention.ms: 1000", "", true, 1, 0 },
+		{ "retention.ms: 1000", "", false, 1, 1 },
+		{ "", "retention.ms: 5000", true, 1, 0 },
+		{ "", "retention.ms: 4999", true, 1, 1 },
+		{ "", "retention.bytes: 1000000", true, 1, 1 },
+		{ "", "cleanup.policy: compact", true, 1, 1 },
+		{ "cleanup.policy: compact", "", true, 1, 1 },
+		{ "", "cleanup.policy: delete", true, 1, 0 },
+		{ "cleanup.policy: 'compact,delete'", "cleanup.policy: [delete, compact]", true, 1, 0 },
+		{ "cleanup.policy: compact, delete.retention.ms: 9", "cleanup.policy: compact, delete.retention.ms: 8",
+		  true, 1, 1 },
+		{ "delete.retention.ms: 9", "delete.retention.ms: 8", true, 1, 0 },
+		{ "remote.storage.enable: true", "", true, 1, 1 },
+		{ "", "backup.enable: false", true, 1, 1 },
+		{ "retention.paused.until.ms: 99, leader.replication.throttled.replicas: '*'", "", true, 0, 0 },
+		{ "min.cleanable.dirty.ratio: 0.5, preallocate: true",
+		  "min.cleanable.dirty.ratio: 0.50, preallocate: True", true, 0, 0 },
+	};
+	struct live_setting defaults[] = {
+		{ STR("cleanup.policy"), STR("delete") },
+		{ STR("retention.bytes"), STR("-1") },
+		{ STR("retention.ms"), STR("5000") },
+	};
+
+	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+		struct live *live = make_live(pool_printf(&arena, "topics: {t: {config: {%s}}}", cases[i].before));
+
+		live->defaults = defaults;
+		live->defaults_n = cases[i].knows_defaults ? 3 : 0;
+		struct plan plan = make_plan(live, pool_printf(&arena, "topics: {t: {config: {%s}}}", cases[i].after));
+
+		cr_expect(plan.errors.n == 0 && plan.changes_n == cases[i].changes &&
+				  plan.hazards_n == cases[i].hazards,
+			  "%s -> %s: %d changes, %d hazards", cases[i].before, cases[i].after, plan.changes_n,
+			  plan.hazards_n);
+	}
+}
+
+#define ADMIN "{acls: [{allow: All, cluster: true, topic: '*'}]}"
+
+Test(apply, lockout_and_open_access_are_hazards)
+{
+	static const struct {
+		const char *before, *after;
+		bool is_open, is_caller_known;
+		int hazard;		/* -1: none */
+	} cases[] = {
+		{ "ci: " ADMIN, "ci: {}", false, true, HAZARD_LOCKOUT },
+		{ "ci: " ADMIN, "ci: {acls: [{allow: All, cluster: true}]}", false, true, HAZARD_LOCKOUT },
+		{ "ci: " ADMIN, "'*': {acls: [{deny: Alter, cluster: true}]}", false, true, HAZARD_LOCKOUT },
+		{ "ci: " ADMIN, "ci: {acls: [{allow: All, cluster: true, topic: '*', host: 10.0.0.1}]}", false, true,
+		  HAZARD_LOCKOUT },
+		{ "ci: " ADMIN ", b: " ADMIN, "b: {}", false, true, -1 },
+		{ "ci: " ADMIN ", b: " ADMIN, "b: {}", false, false, HAZARD_LOCKOUT },
+		{ "ci: {consume: t}", "ci: {}", false, true, -1 },
+		{ "", "b: {consume: t}", false, true, -1 },
+		{ "", "b: {consume: t}", true, true, HAZARD_LOCKOUT },
+		{ "", "b: {consume: t}", true, false, HAZARD_LOCKOUT },
+		{ "", "b: {consume: t}, ci: " ADMIN, true, true, -1 },
+		{ "b: {consume: t}", "b: {}", true, true, HAZARD_OPEN_ACCESS },
+		{ "b: {consume: 't*'}, c: {consume: t}", "b: {}", true, true, HAZARD_OPEN_ACCESS },
+		{ "b: {consume: t}, c: {consume: 't*'}", "b: {}", true, true, -1 },
+		{ "b: {consume: t}", "b: {}", false, true, -1 },
+	};
+
+	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+		struct live *live = make_live(pool_printf(&arena, "users: {%s}", cases[i].before));
+
+		live->is_open = cases[i].is_open;
+		live->caller.kind = cases[i].is_caller_known ? LIVE_CALLER_NAMED : LIVE_CALLER_UNKNOWN;
+		struct plan plan = make_plan(live, pool_printf(&arena, "topics: {t: }\nusers: {%s}", cases[i].after));
+
+		cr_expect_eq(plan.hazards_n > 0 ? (int)plan.hazards->kind : -1, cases[i].hazard, "%s -> %s",
+			     cases[i].before, cases[i].after);
+	}
+}
+
+/* ---- seeded ACLs ---- */
+
+static const char *const users[] = { "a", "b", "'*'" };
+static const char *const topics[] = { "x", "xy", "z", "'x*'", "'*'" };
+
+static const char *make_random_file(struct rng *rng)
+{
+	char text[2000];
+	struct text t = text_open(text, sizeof text);
+
+	text_add(&t, "users:\n");
+	for (size_t u = 0; u < 3; u++) {
+		if (rng_next(rng) % 4 == 0)
+			continue;
+		text_printf(&t, "  %s:\n    acls:\n", users[u]);
+		for (uint64_t n = rng_next(rng) % 5; n > 0; n--) {
+			text_printf(&t, "    - {%s: ", rng_next(rng) % 3 ? "allow" : "deny");
+			text_printf(&t, "%s, ", acl_operation_name(ACL_ALL + (int)(rng_next(rng) % 3)));
+			text_printf(&t, "topic: %s}\n", topics[rng_next(rng) % 5]);
+		}
+	}
+	return pool_copy(&arena, str_of(text)).p;
+}
+
+/* A bit for each question that the brokers' authorizer is asked. */
+static uint32_t list_access(struct live *live)
+{
+	struct auth_state state = { .acls = live->acls,
+				    .acls_n = (uint32_t)live->acls_n,
+				    .prefix_lengths = { UINT64_MAX } };
+	const struct authorizer authorizer = { .state = &state, .acls = true };
+	uint32_t allowed = 0;
+
+	for (int i = 0; i < 27; i++) {
+		static const enum acl_operation operations[] = { ACL_READ, ACL_WRITE, ACL_DESCRIBE };
+		const struct identity who = { IDENTITY_STORED_USER,
+					      .principal = str_of(pool_printf(&arena, "User:%c", 'a' + i % 3)) };
+
+		if (authorizer_allows(&authorizer, &who, operations[i / 3 % 3], ACL_TOPIC, str_of(topics[i / 9])))
+			allowed |= 1U << i;
+	}
+	return allowed;
+}
+
+static struct live *make_changes(const struct plan *plan, int32_t n)
+{
+	struct live *live = make_live("");
+
+	for (int32_t i = 0; i < plan->live->acls_n; i++) {
+		bool is_removed = false;
+
+		for (int32_t j = 0; j < n; j++)
+			is_removed |= plan->changes[j].kind == CHANGE_REMOVE_ACL &&
+				      plan->changes[j].acl == &plan->live->acls[i];
+		if (!is_removed)
+			pool_push(&arena, live->acls, live->acls_n, plan->live->acls[i]);
+	}
+	for (int32_t j = 0; j < n; j++)
+		if (plan->changes[j].kind == CHANGE_ADD_ACL)
+			pool_push(&arena, live->acls, live->acls_n, *plan->changes[j].acl);
+	pool_sort(live->acls, live->acls_n, sizeof *live->acls, auth_compare_acls);
+	return live;
+}
+
+Test(apply, every_interruption_is_safe_and_can_be_resumed)
+{
+	for (uint64_t seed = 1; seed <= 1000; seed++) {
+		struct rng rng;
+
+		rng_init(&rng, seed);
+		struct live *live = make_live(make_random_file(&rng));
+		const char *file = make_random_file(&rng);
+		const struct plan plan = make_plan(live, file);
+		uint32_t before = list_access(live), after = list_access(make_changes(&plan, plan.changes_n));
+
+		for (int32_t n = 0; n <= plan.changes_n; n++) {
+			struct live *between = make_changes(&plan, n);
+			uint32_t access = list_access(between);
+
+			cr_assert_eq(access & ~(before | after), 0, "PLAN-ORDER: seed %d exposes", (int)seed);
+			cr_assert_eq(before & after & ~access, 0, "PLAN-ORDER: seed %d refuses", (int)seed);
+			cr_assert_eq(make_plan(between, file).changes_n, plan.changes_n - n, "PLAN-CONVERGES: seed %d",
+				     (int)seed);
+		}
+		arena_reset(&arena);
+	}
+}

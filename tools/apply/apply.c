@@ -1,0 +1,306 @@
+/*
+ * apply.c - moldau apply: makes a cluster match a set of files. man/moldau-apply.1
+ *
+ *   1. Load the files, with their passwords and schemas (spec_files.h).
+ *   2. Read the cluster (live_read.h), and plan (plan.h).
+ *   3. Have the brokers check the changes. Stop at an error, or at a hazard that no option allows.
+ *   4. Make the changes (execute.h), and wait until every broker has them.
+ *   5. Read the cluster and plan again. Only an empty plan is a success.
+ *
+ * The command stores nothing between runs.
+ */
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/conf.h"
+#include "base/minmax.h"
+#include "base/strings.h"
+#include "os/clock_os.h"
+#include "tools/admin/admin_command.h"
+#include "tools/apply/execute.h"
+#include "tools/apply/live_read.h"
+#include "tools/apply/plan_print.h"
+#include "tools/apply/record_counts.h"
+#include "tools/apply/spec_files.h"
+#include "tools/client_config.h"
+#include "tools/records/registry_client.h"
+#include "tools/users/propagation.h"
+
+/* options: moldau-apply.1 */
+static const struct cli_option options[] = {
+	{ "dry-run", false, NULL, "check and print the plan, and change nothing" },
+	{ "exit-code", false, NULL, "with --dry-run: exit with 4 if anything differs" },
+	{ "only", true, "SECTIONS", "any of topics, access (users and quotas) and subjects, with commas" },
+	{ "allow-data-loss", true, "NAME",
+	  "this topic or subject may lose data; a final * makes a prefix; repeatable" },
+	{ "allow-open-access", false, NULL, "a topic may lose its last ACL although that opens it to everyone" },
+	{ "allow-lockout", false, NULL, "this command's own user may lose its permissions or its password" },
+	{ "registry", true, "URL", "the schema registry, if it is not the cluster's or the profile's" },
+	CLI_COMMON
+};
+
+#define EXIT_DIFFERS 4
+#define FIRST_PAUSE_US 50000
+#define PAUSE_MAX_US 2000000
+#define DIFFERENCES_SHOWN 10
+
+struct run {
+	const struct cli *c;
+	struct kc *k;
+	struct registry *registry;
+	struct spec spec;
+	struct live live;
+	struct plan plan;
+	bool is_applied;
+};
+
+unsigned apply_read_sections(const struct cli *c)
+{
+	static const char *const names[] = { "topics", "access", "subjects" };
+	unsigned sections = 0;
+	struct str name;
+
+	for (int i = 0; cli_values(c, "only", i); i++)
+		for (int32_t at = 0; conf_list_next(str_of(cli_values(c, "only", i)), &at, &name);) {
+			unsigned index = 0;
+
+			while (index < sizeof names / sizeof *names && !str_is(name, names[index]))
+				index++;
+			sections |= 1U << index;
+		}
+	if (cli_has(c, "only") && (sections == 0 || sections > SPEC_ALL))
+		exit(admin_command_usage("--only takes topics, access and subjects", cli_value(c, "only", "")));
+	return sections != 0 ? sections : SPEC_ALL;
+}
+
+/* ---- planning ---- */
+
+static int read_cluster(const struct run *run, struct arena *arena, struct live *ret)
+{
+	*ret = (struct live){ .arena = arena };
+	int status = live_read_topics(run->k, &run->spec, ret);
+
+	if (status == CLI_OK)
+		status = live_read_access(run->k, &run->spec, ret);
+	if (status == CLI_OK)
+		status = live_read_subjects(run->registry, &run->spec, ret);
+	return status;
+}
+
+static bool is_empty(const struct plan *plan)
+{
+	return plan->differences == 0 && plan->errors.n == 0;
+}
+
+/* Two more requests matter only if something differs. Most runs find no difference, and many callers may not ask. */
+static int make_plan(const struct run *run, struct arena *arena, struct live *ret_live, struct plan *ret_plan)
+{
+	int status = read_cluster(run, arena, ret_live);
+
+	if (status != CLI_OK)
+		return status;
+	plan_make(&run->spec, ret_live, ret_plan);
+	if (is_empty(ret_plan))
+		return CLI_OK;
+	if (ret_plan->errors.n > 0)
+		live_read_reassignments(run->k, ret_live);
+	live_read_broker_settings(run->k, ret_live);
+	plan_make(&run->spec, ret_live, ret_plan);
+	return CLI_OK;
+}
+
+static bool is_allowed(const struct cli *c, const struct hazard *hazard)
+{
+	if (hazard->kind == HAZARD_LOCKOUT)
+		return cli_has(c, "allow-lockout");
+	if (hazard->kind == HAZARD_OPEN_ACCESS)
+		return cli_has(c, "allow-open-access");
+	for (int i = 0; cli_values(c, "allow-data-loss", i); i++) {
+		struct str name = str_of(cli_values(c, "allow-data-loss", i));
+
+		if (str_eq(hazard->name, name))
+			return true;
+		if (name.len > 0 && name.p[name.len - 1] == '*' &&
+		    str_has_prefix(hazard->name, (struct str){ name.p, name.len - 1 }))
+			return true;
+	}
+	return false;
+}
+
+static void judge_hazards(struct run *run)
+{
+	int32_t refused = 0;
+
+	record_counts_add(run->k, &run->plan);
+	for (int32_t i = 0; i < run->plan.hazards_n; i++) {
+		run->plan.hazards[i].is_allowed = is_allowed(run->c, &run->plan.hazards[i]);
+		refused += !run->plan.hazards[i].is_allowed;
+	}
+	if (refused > 0)
+		diagnose(&run->plan.errors, (struct place){ 0 },
+			 "%d of the changes can do harm; if that is intended, add the options that the plan names",
+			 refused);
+}
+
+/* ---- applying ---- */
+
+static void report_differences(struct run *run, const struct plan *left)
+{
+	struct diagnostics *errors = &run->plan.errors;
+
+	for (int32_t i = 0; i < left->errors.n; i++)
+		diagnose(errors, left->errors.v[i].place, "after the changes: %s", left->errors.v[i].text);
+	for (int32_t i = 0; i < left->changes_n && errors->n < DIFFERENCES_SHOWN; i++)
+		if (!left->changes[i].is_refresh)
+			diagnose(errors, left->changes[i].place,
+				 "after the changes, %s still differs (%s); is something else changing it too?",
+				 left->changes[i].name.p,
+				 left->changes[i].field ? left->changes[i].field : "existence");
+}
+
+/* A broker of Apache Kafka responds to a change before it has applied it, so a difference may be only a delay. */
+static int read_back(struct run *run)
+{
+	uint64_t deadline_us = clock_os()->mono_us(clock_os()) + (uint64_t)kc_timeout_ms(run->k) * 1000;
+
+	for (useconds_t pause_us = FIRST_PAUSE_US;; pause_us = min(2 * pause_us, (useconds_t)PAUSE_MAX_US)) {
+		struct arena arena;
+		struct live live;
+		struct plan left;
+
+		pool_init(&arena);
+		int status = make_plan(run, &arena, &live, &left);
+		bool is_late = clock_os()->mono_us(clock_os()) >= deadline_us;
+
+		run->is_applied = status == CLI_OK && is_empty(&left);
+		if (status == CLI_OK && !run->is_applied && is_late)
+			report_differences(run, &left);
+		arena_release(&arena);
+		if (status != CLI_OK)
+			cli_error("the changes were made, but cannot be read back", NULL, NULL);
+		if (status != CLI_OK || run->is_applied || is_late)
+			return status;
+		usleep(pause_us);
+	}
+}
+
+static int make_changes(struct run *run, struct execution *x)
+{
+	struct propagation propagation = propagation_begin(run->k);
+	struct kc_broker *brokers = pool_array(run->plan.arena, (size_t)propagation.brokers_n, sizeof *brokers);
+
+	for (int32_t i = 0; i < propagation.brokers_n; i++)
+		brokers[i] = propagation.brokers[i];
+	propagation.brokers = brokers;		/* each batch resets the client's arena */
+	int status = execute_changes(x);
+
+	if (status != CLI_OK || run->plan.errors.n > 0) {
+		diagnose(&run->plan.errors, (struct place){ 0 },
+			 "stopped after at least %d of %d changes; running the command again makes the rest", x->done,
+			 run->plan.changes_n);
+		return status;
+	}
+	status = propagation_wait(&propagation);
+	return status == CLI_OK ? read_back(run) : status;
+}
+
+static int plan_and_apply(struct run *run, struct arena *arena)
+{
+	struct execution x = { run->k, run->c, run->registry, &run->plan, .is_dry_run = cli_has(run->c, "dry-run") };
+	int status = make_plan(run, arena, &run->live, &run->plan);
+
+	if (status == CLI_OK && run->plan.errors.n == 0)
+		status = execute_validate(&x);
+	if (status != CLI_OK)
+		return status;
+	judge_hazards(run);
+	if (!cli_json(run->c))
+		plan_print(&run->plan);
+	if (x.is_dry_run)
+		return CLI_OK;
+	if (run->plan.errors.n > 0) {
+		diagnose(&run->plan.errors, (struct place){ 0 }, "nothing was changed");
+		return CLI_OK;
+	}
+	run->is_applied = run->plan.changes_n == 0;
+	return run->is_applied ? CLI_OK : make_changes(run, &x);
+}
+
+static int open_registry(struct run *run)
+{
+	if (run->spec.subjects_n == 0)
+		return CLI_OK;
+	int status = registry_client_open(run->k, &run->registry);
+
+	if (status != CLI_OK || run->registry)
+		return status;
+	diagnose(&run->plan.errors, run->spec.subjects->entry.place,
+		 "the cluster runs no schema registry; name one with --registry, or leave the subjects out with "
+		 "--only topics,access");
+	return CLI_FAILED;
+}
+
+static int connect_and_apply(struct run *run, struct arena *arena)
+{
+	run->k = kc_open(run->c);
+	if (!run->k)
+		return CLI_UNREACHABLE;
+	/* The cluster may come from a variable or a profile that the user has forgotten about. */
+	if (kc_config(run->k)->name[0])
+		printable_line(stderr, "moldau apply: on %s", kc_config(run->k)->name);
+	int status = open_registry(run);
+
+	if (status == CLI_OK)
+		status = plan_and_apply(run, arena);
+	registry_free(run->registry);
+	kc_close(run->k);
+	return status;
+}
+
+static int report(const struct run *run, int status)
+{
+	if (status == CLI_OK && run->plan.errors.n > 0)
+		status = CLI_FAILED;
+	if (cli_json(run->c)) {
+		json_t *result = plan_to_json(&run->plan);
+
+		json_object_set_new(result, "ok", json_boolean(status == CLI_OK));
+		json_object_set_new(result, "applied", json_boolean(run->is_applied));
+		cli_print_json(result, JSON_INDENT(2));
+	} else if (run->is_applied && run->plan.differences > 0) {
+		printf("Applied. The cluster matches the files.\n");
+	}
+	plan_print_errors(&run->plan.errors);
+	if (status == CLI_OK && cli_has(run->c, "exit-code") && run->plan.differences > 0)
+		return EXIT_DIFFERS;
+	return status;
+}
+
+int cmd_apply(int argc, char **argv)
+{
+	struct arena arena;
+	struct cli c;
+
+	if (!cli_parse(&c, "moldau apply",
+		       "moldau apply PATH... [OPTION]...\n\n"
+		       "  moldau apply kafka.yaml --dry-run\n"
+		       "  moldau apply kafka/ --profile production\n"
+		       "  moldau apply kafka.yaml --allow-data-loss old-orders\n\n"
+		       "\"man 5 moldau-apply\" describes the files, and \"moldau export\" writes a first one.",
+		       options, argc, argv))
+		return CLI_USAGE;
+	if (c.n_args == 0)
+		return admin_command_usage("name a YAML file, or a directory of them", "\"moldau export\" writes one.");
+	if (cli_has(&c, "exit-code") && !cli_has(&c, "dry-run"))
+		return admin_command_usage("--exit-code needs --dry-run", NULL);
+	const struct spec_files files = { c.args, c.n_args, apply_read_sections(&c), !cli_has(&c, "dry-run") };
+	struct run run = { .c = &c };
+
+	pool_init(&arena);
+	spec_files_load(&files, &arena, &run.spec);
+	run.plan = (struct plan){ .arena = &arena, .errors = run.spec.errors, .warnings.arena = &arena };
+	int status = report(&run, run.spec.errors.n > 0 ? CLI_USAGE : connect_and_apply(&run, &arena));
+
+	arena_release(&arena);
+	return status;
+}

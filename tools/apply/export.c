@@ -1,0 +1,339 @@
+/* export.c - moldau export: writes a cluster in the format of `moldau apply`. man/moldau-export.1 */
+#include "auth/acl_preset.h"
+#include "auth/state.h"
+#include "base/conf.h"
+#include "base/strings.h"
+#include "base/utf8.h"
+#include "json/record.h"
+#include "tools/admin/admin_command.h"
+#include "tools/apply/live_read.h"
+#include "tools/apply/plan.h"
+#include "tools/records/registry_client.h"
+
+/* options: moldau-export.1 */
+static const struct cli_option options[] = {
+	{ "only", true, "SECTIONS", "any of topics, access (users and quotas) and subjects, with commas" },
+	{ "registry", true, "URL", "the schema registry, if it is not the cluster's or the profile's" },
+	CLI_COMMON
+};
+
+#define EXACT_INTEGER_MAX 9e18		/* json_int_t holds every whole double below it */
+
+struct export
+{
+	struct live live;
+	json_t *file;
+	struct str unwritable;		/* a name that YAML cannot hold, or null */
+};
+
+static const char *make_name(struct export *x, struct str name)
+{
+	if (name.len >= 0 && utf8_is_valid(name) && !memchr(name.p, 0, (size_t)name.len))
+		return name.p;
+	x->unwritable = name.len >= 0 ? name : STR("");
+	return "";
+}
+
+static json_t *get_member(json_t *object, const char *key, json_t *(*make)(void))
+{
+	if (!json_object_get(object, key))
+		json_object_set_new(object, key, make());
+	return json_object_get(object, key);
+}
+
+/* ---- topics ---- */
+
+static json_t *make_value(struct export *x, struct str value)
+{
+	int64_t number;
+
+	if (conf_parse_int(value, &number) && str_is(value, pool_printf(x->live.arena, "%lld", (long long)number)))
+		return json_integer(number);
+	if (str_is(value, "true") || str_is(value, "false"))
+		return json_boolean(str_is(value, "true"));
+	return json_string(make_name(x, value));
+}
+
+static void add_topic(struct export *x, const struct live_topic *topic)
+{
+	json_t *entry = get_member(get_member(x->file, "topics", json_object), make_name(x, topic->name), json_object);
+
+	json_object_set_new(entry, "partitions", json_integer(topic->partitions));
+	if (topic->replicas_min == topic->replicas_max)
+		json_object_set_new(entry, "replication-factor", json_integer(topic->replicas_min));
+	for (int32_t i = 0; i < topic->settings_n; i++)
+		if (!plan_is_operational_setting(topic->settings[i].name))
+			json_object_set_new(get_member(entry, "config", json_object),
+					    make_name(x, topic->settings[i].name),
+					    make_value(x, topic->settings[i].value));
+}
+
+/* ---- users ---- */
+
+static json_t *get_user(struct export *x, struct str name)
+{
+	return get_member(get_member(x->file, "users", json_object), make_name(x, name), json_object);
+}
+
+/* ACLs that differ only in their operation compare equal. */
+static int compare_grants(const void *a, const void *b)
+{
+	struct acl x = *(const struct acl *)a, y = *(const struct acl *)b;
+	int order = str_cmp(x.principal, y.principal);
+
+	x.operation = y.operation = 0;
+	return order != 0 ? order : auth_compare_acls(&x, &y);
+}
+
+/* Whether a file gives the same ACL for the name with a final * for a prefix. Otherwise it needs "pattern". */
+static bool has_short_name(const struct acl *acl)
+{
+	if (acl->name.len <= 0)
+		return false;
+	if (acl->pattern == ACL_PREFIXED)
+		return true;
+	return acl->name.p[acl->name.len - 1] != '*' || acl->name.len == 1;
+}
+
+/* Lists the name under each preset whose operations it has. Returns the other operations. */
+static unsigned add_to_presets(json_t *user, const struct acl *acl, const char *name, unsigned operations)
+{
+	unsigned covered = 0;
+
+	if (acl->permission != ACL_ALLOW || !str_is(acl->host, "*") || !has_short_name(acl))
+		return operations;
+	for (const struct acl_preset *preset = acl_presets; preset < acl_presets + acl_presets_n; preset++) {
+		unsigned needed = 0;
+
+		for (int i = 0; i < ACL_PRESET_OPERATIONS_MAX && preset->operations[i]; i++)
+			needed |= 1U << preset->operations[i];
+		if (preset->pattern || preset->resource != acl->resource || (operations & needed) != needed)
+			continue;
+		json_array_append_new(get_member(user, spec_preset_key(preset->name), json_array), json_string(name));
+		covered |= needed;
+	}
+	return operations & ~covered;
+}
+
+static void add_grant(struct export *x, struct str user_name, const struct acl *acl, unsigned operations)
+{
+	json_t *user = get_user(x, user_name);
+	const char *name = make_name(x, acl->name);
+
+	if (has_short_name(acl) && acl->pattern == ACL_PREFIXED)
+		name = pool_printf(x->live.arena, "%s*", name);
+	operations = add_to_presets(user, acl, name, operations);
+	if (operations == 0)
+		return;
+	json_t *entry = json_object();
+	json_t *list = get_member(entry, acl->permission == ACL_ALLOW ? "allow" : "deny", json_array);
+
+	for (int operation = ACL_ALL; operation <= ACL_TWO_PHASE_COMMIT; operation++)
+		if (operations & 1U << operation)
+			json_array_append_new(list, json_string(acl_operation_name(operation)));
+	/* A single name with a comma or a space would look like a list without its brackets. */
+	if (acl->resource == ACL_CLUSTER)
+		json_object_set_new(entry, "cluster", json_true());
+	else
+		json_object_set_new(entry, spec_resource_key(acl->resource),
+				    json_pack(strpbrk(name, ", ") ? "[s]" : "s", name));
+	if (!has_short_name(acl) || (acl->resource == ACL_CLUSTER && acl->pattern == ACL_PREFIXED))
+		json_object_set_new(entry, "pattern",
+				    json_string(acl->pattern == ACL_PREFIXED ? "prefixed" : "literal"));
+	if (!str_is(acl->host, "*"))
+		json_object_set_new(entry, "host", json_string(make_name(x, acl->host)));
+	json_array_append_new(get_member(user, "acls", json_array), entry);
+}
+
+static void add_acls(struct export *x)
+{
+	struct acl *acls = x->live.acls;
+	int32_t n = x->live.acls_n, foreign = 0;
+	unsigned operations = 0;
+
+	pool_sort(acls, n, sizeof *acls, compare_grants);
+	for (int32_t i = 0; i < n; i++) {
+		struct str user = acls[i].principal;
+
+		if (!str_skip_prefix(&user, "User:")) {
+			foreign++;
+			continue;
+		}
+		operations |= 1U << acls[i].operation;
+		if (i + 1 < n && compare_grants(&acls[i], &acls[i + 1]) == 0)
+			continue;
+		add_grant(x, user, &acls[i], operations);
+		operations = 0;
+	}
+	if (foreign > 0)
+		printable_line(stderr, "moldau: left out %d ACLs whose principals do not begin with User:; "
+				       "\"moldau acls list\" shows them",
+			       foreign);
+}
+
+static void add_quota(struct export *x, const struct auth_quota *quota)
+{
+	const struct quota_name *user = &quota->entity[QUOTA_USER];
+	bool is_users_own = user->present && user->name.len >= 0 && !quota->entity[QUOTA_CLIENT_ID].present;
+	json_t *entry = json_object();
+
+	for (enum quota_entity_type type = 0; !is_users_own && type < QUOTA_ENTITY_N; type++) {
+		if (quota->entity[type].present && quota->entity[type].name.len < 0)
+			json_object_set_new(entry, spec_defaults_key(type), json_true());
+		else if (quota->entity[type].present)
+			json_object_set_new(entry, quota_entity_name(type),
+					    json_string(make_name(x, quota->entity[type].name)));
+	}
+	for (enum quota_key key = 0; key < QUOTA_KEY_N; key++) {
+		double limit = quota->limits[key];
+		bool is_whole = limit < EXACT_INTEGER_MAX && limit <= (double)(int64_t)limit;
+
+		if (limit > 0)
+			json_object_set_new(entry, quota_key_name(key),
+					    is_whole ? json_integer((int64_t)limit) : json_real(limit));
+	}
+	if (is_users_own)
+		json_object_set_new(get_user(x, user->name), "quotas", entry);
+	else
+		json_array_append_new(get_member(x->file, "quotas", json_array), entry);
+}
+
+static void add_access(struct export *x)
+{
+	add_acls(x);
+	for (int32_t i = 0; i < x->live.users_n; i++)
+		(void)get_user(x, x->live.users[i].name);
+	for (int32_t i = 0; i < x->live.quotas_n; i++)
+		add_quota(x, &x->live.quotas[i]);
+	if (x->live.has_other_quotas)
+		cli_error("left out quotas that the format lacks, such as controller_mutation_rate", NULL, NULL);
+}
+
+/* ---- subjects ---- */
+
+/* A reference to the latest version has no number, so that it also resolves in a registry that starts empty. */
+static void drop_latest_numbers(json_t *subjects, const json_t *latest)
+{
+	const char *name;
+	json_t *subject, *reference;
+	size_t i;
+
+	json_object_foreach(subjects, name, subject)
+		json_array_foreach(json_object_get(subject, "references"), i, reference)
+			if (json_equal(json_object_get(reference, "version"),
+				       json_object_get(latest, record_text(reference, "subject"))))
+				json_object_del(reference, "version");
+}
+
+static bool add_subject(struct export *x, struct registry *registry, const char *name, json_t *latest, char *why)
+{
+	json_t *version = registry_get_version(registry, name, 0, why);
+	json_t *level = version ? registry_get_level(registry, name, why) : NULL;
+	bool is_read = level != NULL;
+
+	if (is_read) {
+		json_t *entry = get_member(get_member(x->file, "subjects", json_object), name, json_object);
+
+		if (json_is_string(level))
+			json_object_set(entry, "compatibility", level);
+		json_object_set(entry, "type", json_object_get(version, "type"));
+		json_object_set(entry, "schema", json_object_get(version, "schema"));
+		if (json_array_size(json_object_get(version, "references")) > 0)
+			json_object_set(entry, "references", json_object_get(version, "references"));
+		json_object_set(latest, name, json_object_get(version, "version"));
+	}
+	json_decref(version);
+	json_decref(level);
+	return is_read;
+}
+
+static int add_subjects(struct export *x, struct kc *k)
+{
+	char why[SCHEMA_WHY_BYTES];
+	struct registry *registry;
+	int status = registry_client_open(k, &registry);
+
+	if (status != CLI_OK || !registry)
+		return status;
+	json_t *names = registry_list_subjects(registry, why), *latest = json_object();
+	bool is_read = names != NULL;
+
+	for (size_t i = 0; is_read && i < json_array_size(names); i++)
+		is_read = add_subject(x, registry, json_string_value(json_array_get(names, i)), latest, why);
+	drop_latest_numbers(json_object_get(x->file, "subjects"), latest);
+	if (!is_read) {
+		cli_error("cannot read the subjects", why, "--only topics,access leaves them out.");
+		status = registry_was_unreachable(registry) ? CLI_UNREACHABLE : CLI_FAILED;
+	}
+	json_decref(names);
+	json_decref(latest);
+	registry_free(registry);
+	return status;
+}
+
+/* ---- the command ---- */
+
+static int collect(struct export *x, struct kc *k, unsigned sections)
+{
+	int status = sections & SPEC_TOPICS ? live_read_topics(k, NULL, &x->live) : CLI_OK;
+
+	if (status == CLI_OK && (sections & SPEC_ACCESS))
+		status = live_read_access(k, NULL, &x->live);
+	if (status != CLI_OK)
+		return status;
+	live_read_reassignments(k, &x->live);
+	for (int32_t i = 0; i < x->live.topics_n; i++)
+		if (!str_has_prefix(x->live.topics[i].name, STR("__")))	/* such as __amazon_msk_canary */
+			add_topic(x, &x->live.topics[i]);
+	add_access(x);
+	/* Without that name, applying the file would remove what has it. */
+	if (x->unwritable.len >= 0) {
+		cli_error("a name or a value is not text, so no file can declare it", x->unwritable.p,
+			  "Remove what has it, or leave its section out with --only.");
+		return CLI_FAILED;
+	}
+	return sections & SPEC_SUBJECTS ? add_subjects(x, k) : CLI_OK;
+}
+
+static int print_file(const struct cli *c, json_t *file)
+{
+	if (cli_json(c)) {
+		cli_print_json(json_incref(file), JSON_INDENT(2) | JSON_REAL_PRECISION(15));
+		return CLI_OK;
+	}
+	const char *problem = yaml_tree_write(file, stdout);
+
+	if (problem)
+		cli_error("cannot write the file", problem, NULL);
+	return problem ? CLI_FAILED : CLI_OK;
+}
+
+int cmd_export(int argc, char **argv)
+{
+	struct arena arena;
+	struct cli c;
+
+	if (!cli_parse(&c, "moldau export",
+		       "moldau export [OPTION]...\n\n"
+		       "  moldau export > kafka.yaml\n"
+		       "  moldau export --only topics --profile staging",
+		       options, argc, argv))
+		return CLI_USAGE;
+	if (c.n_args > 0)
+		return admin_command_usage("export writes to the standard output, and takes no argument", c.args[0]);
+	unsigned sections = apply_read_sections(&c);
+	struct kc *k = kc_open(&c);
+
+	if (!k)
+		return CLI_UNREACHABLE;
+	pool_init(&arena);
+	struct export x = { .live.arena = &arena, .file = json_object(), .unwritable = STR_NULL };
+	int status = collect(&x, k, sections);
+
+	if (status == CLI_OK)
+		status = print_file(&c, x.file);
+	json_decref(x.file);
+	arena_release(&arena);
+	kc_close(k);
+	return status;
+}

@@ -1,0 +1,261 @@
+/* live_access.c - reads ACLs, users and quotas, and finds out who the caller is. See live_read.h. */
+#include "auth/admin/admin.h"
+#include "auth/state.h"
+#include "os/crypto/crypto_os.h"
+#include "tools/admin/acls.h"
+#include "tools/apply/live_read.h"
+#include "tools/client_config.h"
+#include "tools/users/login_check.h"
+#include "tools/users/users.h"
+#include "wire/kafka_error.h"
+#include "wire/mirror_gen.h"
+
+/* ---- ACLs and quotas ---- */
+
+static int read_acls(struct kc *k, struct live *live)
+{
+	const struct describe_acls_request request = {
+		.resource_type_filter = ACL_ANY,
+		.resource_name_filter = STR_NULL,
+		.pattern_type_filter = ACL_ANY,
+		.principal_filter = STR_NULL,
+		.host_filter = STR_NULL,
+		.operation = ACL_ANY,
+		.permission_type = ACL_ANY,
+	};
+	struct describe_acls_response response;
+	int status = admin_command_call(k, KC_ANY, KAFKA_DESCRIBE_ACLS, &request, &response, "cannot list ACLs");
+
+	live->lacks_authorizer = status == CLI_OK && response.error_code == KAFKA_SECURITY_DISABLED;
+	if (status != CLI_OK || live->lacks_authorizer)
+		return status;
+	if (response.error_code != KAFKA_NONE)
+		return kc_refused("cannot list ACLs", response.error_code, response.error_message);
+	size_t n = 0;
+
+	for (int32_t i = 0; i < response.resources_n; i++)
+		n += response.resources[i].acls_n > 0 ? (size_t)response.resources[i].acls_n : 0;
+	live->acls = pool_array(live->arena, n, sizeof *live->acls);
+	for (int32_t i = 0; i < response.resources_n; i++) {
+		struct str name = pool_copy(live->arena, response.resources[i].resource_name);
+
+		for (int32_t j = 0; j < response.resources[i].acls_n; j++) {
+			struct acl acl = acls_get_described(&response.resources[i], j);
+
+			if (acl.resource < ACL_TOPIC || acl.resource > ACL_USER || acl.operation < ACL_ALL ||
+			    acl.operation > ACL_TWO_PHASE_COMMIT)
+				return kc_fail(k, "cannot list ACLs", E_VERSION);
+			acl.name = name;
+			acl.principal = pool_copy(live->arena, acl.principal);
+			acl.host = pool_copy(live->arena, acl.host);
+			live->acls[live->acls_n++] = acl;
+		}
+	}
+	pool_sort(live->acls, live->acls_n, sizeof *live->acls, auth_compare_acls);
+	/* Only Moldau serves this request, and only Moldau has the limit. */
+	if (kc_version(k, KAFKA_DESCRIBE_UPGRADE, 0) == 0)
+		live->acls_max = ADMIN_RECORDS_MAX;
+	return CLI_OK;
+}
+
+static void add_quota(struct live *live, const struct describe_client_quotas_response_entry_data *entry)
+{
+	struct auth_quota quota = { 0 };
+	int32_t known = 0;
+
+	for (int32_t i = 0; i < entry->entity_n; i++)
+		for (enum quota_entity_type type = 0; type < QUOTA_ENTITY_N; type++)
+			if (str_is(entry->entity[i].entity_type, quota_entity_name(type)))
+				quota.entity[type] =
+					(struct quota_name){ true,
+							     pool_copy(live->arena, entry->entity[i].entity_name) };
+	for (int32_t i = 0; i < entry->values_n; i++)
+		for (enum quota_key key = 0; key < QUOTA_KEY_N; key++) {
+			if (!str_is(entry->values[i].key, quota_key_name(key)))
+				continue;
+			quota.limits[key] = entry->values[i].value;
+			known++;
+		}
+	live->has_other_quotas |= known < entry->values_n;
+	if (known > 0)
+		pool_push(live->arena, live->quotas, live->quotas_n, quota);
+}
+
+static int read_quotas(struct kc *k, struct live *live)
+{
+	const struct describe_client_quotas_request request = { .strict = false };
+	struct describe_client_quotas_response response;
+	int status =
+		admin_command_call(k, KC_ANY, KAFKA_DESCRIBE_CLIENT_QUOTAS, &request, &response, "cannot list quotas");
+
+	if (status != CLI_OK)
+		return status;
+	if (response.error_code != KAFKA_NONE)
+		return kc_refused("cannot list quotas", response.error_code, response.error_message);
+	for (int32_t i = 0; i < response.entries_n; i++)
+		add_quota(live, &response.entries[i]);
+	pool_sort(live->quotas, live->quotas_n, sizeof *live->quotas, auth_compare_quotas);
+	return CLI_OK;
+}
+
+/* ---- users ---- */
+
+static void add_user(struct live *live,
+		     const struct describe_user_scram_credentials_response_describe_user_scram_credentials_result *r)
+{
+	struct live_user user = { .name = pool_copy(live->arena, r->user) };
+
+	for (int32_t i = 0; i < r->credential_infos_n; i++)
+		if (r->credential_infos[i].mechanism == SCRAM_SHA_256 ||
+		    r->credential_infos[i].mechanism == SCRAM_SHA_512)
+			user.mechanisms |= 1U << r->credential_infos[i].mechanism;
+	if (user.mechanisms != 0)
+		pool_push(live->arena, live->users, live->users_n, user);
+}
+
+static int read_users(struct kc *k, struct live *live, bool are_needed)
+{
+	const struct describe_user_scram_credentials_request request = { .users_n = -1 };
+	struct describe_user_scram_credentials_response response;
+
+	if (!are_needed && kc_version(k, KAFKA_DESCRIBE_USER_SCRAM_CREDENTIALS, 0) < 0)
+		return CLI_OK;
+	int status = admin_command_call(k, KC_ANY, KAFKA_DESCRIBE_USER_SCRAM_CREDENTIALS, &request, &response,
+					"cannot list users");
+
+	if (status != CLI_OK)
+		return status;
+	if (response.error_code != KAFKA_NONE && are_needed)
+		return kc_refused("cannot list users", response.error_code, response.error_message);
+	for (int32_t i = 0; i < response.results_n; i++)
+		add_user(live, &response.results[i]);
+	pool_sort_named(live->users, live->users_n);
+	return CLI_OK;
+}
+
+struct scram_listener {
+	struct login_check check;
+	const char *host;
+	uint16_t port;
+	unsigned mechanisms;		/* that it offers; 0 also if no broker tells */
+};
+
+static int try_login(struct scram_listener *listener, enum scram_mechanism mechanism, const struct spec_user *user)
+{
+	listener->check.credential = (struct sasl_credential){
+		.crypto = crypto_os(),
+		.mechanism = mechanism == SCRAM_SHA_256 ? SASL_SCRAM_SHA_256 : SASL_SCRAM_SHA_512,
+	};
+	if (!user)
+		return login_check_mechanism(&listener->check, str_of(listener->host), listener->port);
+	listener->check.credential.user = user->entry.name;
+	listener->check.credential.secret = str_of(user->password);
+	return login_check_password(&listener->check, str_of(listener->host), listener->port);
+}
+
+static struct scram_listener find_scram_listener(struct kc *k)
+{
+	struct scram_listener listener = { .check.tls = kc_config(k)->tls };
+	struct kc_broker *brokers;
+	int32_t n;
+
+	if (!kc_config(k)->sasl || kc_list_brokers(k, &brokers, &n) != OK)
+		return listener;
+	for (int32_t i = 0; i < n; i++) {
+		int err = E_CLOSED;
+
+		listener.host = brokers[i].host;
+		listener.port = (uint16_t)(brokers[i].port + kc_config(k)->scram_port_offset);
+		listener.mechanisms = 0;
+		for (enum scram_mechanism m = SCRAM_SHA_256; brokers[i].is_running && m <= SCRAM_SHA_512; m++) {
+			err = try_login(&listener, m, NULL);
+			if (err == E_CLOSED)
+				break;
+			listener.mechanisms |= err == OK ? 1U << m : 0;
+		}
+		if (err != E_CLOSED)
+			return listener;
+	}
+	listener.mechanisms = 0;
+	return listener;
+}
+
+/* The password has to work with every mechanism of the listener, or an old one might still work with one of them. */
+static enum live_password compare_password(struct scram_listener *listener, const struct spec_user *user,
+					   unsigned stored)
+{
+	if (listener->mechanisms == 0)
+		return LIVE_PASSWORD_UNKNOWN;
+	if ((listener->mechanisms & stored) != listener->mechanisms)
+		return LIVE_PASSWORD_DIFFERS;
+	for (enum scram_mechanism m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++) {
+		int err = listener->mechanisms & 1U << m ? try_login(listener, m, user) : OK;
+
+		if (err != OK)
+			return err == E_PERM ? LIVE_PASSWORD_DIFFERS : LIVE_PASSWORD_UNKNOWN;
+	}
+	return LIVE_PASSWORD_SAME;
+}
+
+static void compare_passwords(struct kc *k, const struct spec *spec, struct live *live)
+{
+	struct scram_listener listener;
+	bool has_listener = false;
+
+	for (int32_t i = 0; i < live->users_n; i++) {
+		const struct spec_user *user = pool_find_named(spec->users, spec->users_n, live->users[i].name);
+
+		if (!user || !user->password)
+			continue;
+		if (!has_listener)
+			listener = find_scram_listener(k);
+		has_listener = true;
+		live->users[i].password = compare_password(&listener, user, live->users[i].mechanisms);
+	}
+}
+
+/* Amazon MSK keeps its users in Secrets Manager, so a file without passwords must not depend on this request. */
+static bool manages_passwords(const struct spec *spec)
+{
+	for (int32_t i = 0; i < spec->users_n; i++)
+		if (spec->users[i].entry.is_absent || spec->users[i].password_variable || spec->users[i].password_file)
+			return true;
+	return false;
+}
+
+static struct live_caller identify_caller(struct kc *k, struct arena *arena)
+{
+	struct client_config config = *kc_config(k);
+	struct live_caller caller = { LIVE_CALLER_UNKNOWN, STR_NULL, STR_NULL };
+	bool has_certificate = config.tls && (config.tls_settings.keystore || config.tls_settings.key_pem);
+
+	if (!config.sasl && !has_certificate)
+		return (struct live_caller){ LIVE_CALLER_NAMED, STR("ANONYMOUS"), STR_NULL };
+	if (!config.sasl || config.mechanism == SASL_OAUTHBEARER)
+		return caller;
+	if (config.mechanism == SASL_AWS_MSK_IAM || config.mechanism == SASL_BROKER) {
+		caller.kind = LIVE_CALLER_IAM;
+		return caller;
+	}
+	const struct sasl_credential login = client_config_credential(&config);
+
+	return (struct live_caller){ LIVE_CALLER_NAMED, pool_copy(arena, login.user), pool_copy(arena, login.secret) };
+}
+
+int live_read_access(struct kc *k, const struct spec *spec, struct live *live)
+{
+	int status = CLI_OK;
+
+	live->caller = identify_caller(k, live->arena);
+	live->super_users = STR_NULL;
+	if (!spec || spec->users_n > 0)
+		status = read_acls(k, live);
+	if (status == CLI_OK && (!spec || spec->users_n > 0 || spec->quotas_n > 0))
+		status = read_quotas(k, live);
+	if (status == CLI_OK && (!spec || manages_passwords(spec)))
+		status = read_users(k, live, spec != NULL);
+	if (status == CLI_OK && spec)
+		compare_passwords(k, spec, live);
+	arena_reset(kc_arena(k));
+	return status;
+}

@@ -1,0 +1,304 @@
+/* plan_access.c - the changes of ACLs, passwords and quotas. See plan.h. */
+#include "auth/entry_check.h"
+#include "auth/state.h"
+#include "base/strings.h"
+#include "base/text.h"
+#include "tools/apply/plan.h"
+
+#define ENTITY_BYTES (3 * AUTH_NAME_MAX)
+
+static const struct spec_user *find_user(const struct plan *plan, struct str name)
+{
+	return pool_find_named(plan->spec->users, plan->spec->users_n, name);
+}
+
+/* NULL: no declared user owns it (PLAN-OWNED). */
+static const struct spec_user *find_owner(const struct plan *plan, const struct acl *acl)
+{
+	struct str name = acl->principal;
+
+	return str_skip_prefix(&name, "User:") ? find_user(plan, name) : NULL;
+}
+
+/* ---- ACLs ---- */
+
+static const char *describe_acl(struct arena *arena, const struct acl *acl)
+{
+	const char *permission = acl->permission == ACL_ALLOW ? "Allow" : "Deny";
+	const char *host = str_is(acl->host, "*") ? "" : pool_printf(arena, " from %.*s", TEXT_STR(acl->host));
+	const char *suffix = acl->pattern == ACL_PREFIXED ? "*" : "";
+
+	if (acl->resource == ACL_CLUSTER)
+		return pool_printf(arena, "%s %s on the cluster%s", permission, acl_operation_name(acl->operation),
+				   host);
+	if (acl->pattern == ACL_LITERAL && acl->name.len > 1 && acl->name.p[acl->name.len - 1] == '*')
+		suffix = " (literal)";
+	return pool_printf(arena, "%s %s on %s %.*s%s%s", permission, acl_operation_name(acl->operation),
+			   acl_resource_name(acl->resource), TEXT_STR(acl->name), suffix, host);
+}
+
+/*
+ * PLAN-ORDER: a new Deny comes before the Allows that it restricts, and an old Deny goes after the old Allows. The
+ * cluster's own ACLs decide whether the caller can go on, so they are added first and removed last. They apply to no
+ * other resource, and so have an order of their own.
+ */
+static int32_t rank_acl(enum change_kind kind, const struct acl *acl)
+{
+	int32_t rank = (acl->resource == ACL_CLUSTER ? 0 : 2) + (acl->permission == ACL_DENY ? 0 : 1);
+
+	return kind == CHANGE_ADD_ACL ? rank : -rank;
+}
+
+static void change_acl(struct plan *plan, enum change_kind kind, const struct acl *acl, struct place place)
+{
+	const char *text = describe_acl(plan->arena, acl);
+
+	plan_add(plan, (struct change){
+			       .kind = kind,
+			       .rank = rank_acl(kind, acl),
+			       .action = kind == CHANGE_ADD_ACL ? ACTION_ADD : ACTION_REMOVE,
+			       .owner = OWNER_USER,
+			       .name = find_owner(plan, acl)->entry.name,
+			       .field = "acl",
+			       .before = kind == CHANGE_ADD_ACL ? NULL : text,
+			       .after = kind == CHANGE_ADD_ACL ? text : NULL,
+			       .place = place,
+			       .acl = acl,
+		       });
+}
+
+/* One line stands for several ACLs, which all have the same fault. */
+static void report_useless(struct diagnostics *list, const struct spec_acl *declared, const char *reason)
+{
+	const struct diagnostic *last = list->n > 0 ? &list->v[list->n - 1] : NULL;
+	const char *text = pool_printf(list->arena, "the ACL of \"%.*s\" for \"%.*s\" never matches: %s",
+				       TEXT_STR(declared->acl.principal), TEXT_STR(declared->acl.name), reason);
+
+	if (!last || strcmp(last->text, text) != 0)
+		diagnose(list, declared->place, "%s", text);
+}
+
+static void plan_declared_acl(struct plan *plan, const struct spec_acl *declared, bool exists)
+{
+	const char *reason = entry_check_acl(&declared->acl);
+
+	if (reason)
+		report_useless(exists ? &plan->warnings : &plan->errors, declared, reason);
+	else if (!exists)
+		change_acl(plan, CHANGE_ADD_ACL, &declared->acl, declared->place);
+}
+
+/* Walks both sorted lists at once. */
+static void plan_acls(struct plan *plan)
+{
+	const struct spec *spec = plan->spec;
+	const struct live *live = plan->live;
+	struct acl *after = pool_array(plan->arena, (size_t)spec->acls_n + (size_t)live->acls_n, sizeof *after);
+	int32_t after_n = 0, added = 0, changes_before = plan->changes_n;
+
+	for (int32_t i = 0, j = 0; i < spec->acls_n || j < live->acls_n;) {
+		int order = i == spec->acls_n ? 1 : -1;
+
+		if (i < spec->acls_n && j < live->acls_n)
+			order = auth_compare_acls(&spec->acls[i].acl, &live->acls[j]);
+		if (order <= 0) {
+			plan_declared_acl(plan, &spec->acls[i], order == 0);
+			after[after_n++] = spec->acls[i++].acl;
+			added += order < 0;
+			j += order == 0;
+			continue;
+		}
+		const struct acl *acl = &live->acls[j++];
+		const struct spec_user *owner = find_owner(plan, acl);
+
+		if (owner)
+			change_acl(plan, CHANGE_REMOVE_ACL, acl, owner->entry.place);
+		else
+			after[after_n++] = *acl;
+	}
+	if (live->acls_max > 0 && added > 0 && live->acls_n + added > live->acls_max)
+		diagnose(&plan->errors, (struct place){ 0 },
+			 "the cluster has %d ACLs, and %d more would exceed its limit of %d; use prefixes, or remove "
+			 "ACLs in a run of their own first",
+			 live->acls_n, added, live->acls_max);
+	if (plan->changes_n > changes_before)
+		plan_find_access_hazards(plan, after, after_n);
+}
+
+/* ---- passwords ---- */
+
+static bool is_callers_login(const struct plan *plan, const struct spec_user *user)
+{
+	return plan->live->caller.password.len >= 0 && str_eq(plan->live->caller.user, user->entry.name);
+}
+
+static struct change begin_user_change(enum change_kind kind, const struct spec_user *user, enum change_action action)
+{
+	return (struct change){
+		.kind = kind,
+		.action = action,
+		.owner = OWNER_USER,
+		.name = user->entry.name,
+		.field = "password",
+		.place = user->entry.place,
+		.user = user,
+	};
+}
+
+static void plan_user_deletion(struct plan *plan, const struct spec_user *user, const struct live_user *live)
+{
+	struct change change = begin_user_change(CHANGE_DELETE_USER, user, ACTION_REMOVE);
+
+	/* The broker would close the connection at once, and leave the user's ACLs behind. */
+	if (is_callers_login(plan, user)) {
+		diagnose(&plan->errors, change.place,
+			 "this command is logged in as %s; delete that user as another one", change.name.p);
+		return;
+	}
+	change.mechanisms = live->mechanisms;
+	plan_add(plan, change);
+}
+
+static void plan_password(struct plan *plan, const struct spec_user *user, const struct live_user *live)
+{
+	struct change change = begin_user_change(CHANGE_PASSWORD, user, live ? ACTION_CHANGE : ACTION_ADD);
+	const char *source = user->password_file;
+
+	if (user->password_variable)
+		source = pool_printf(plan->arena, "$%s", user->password_variable);
+	if (live && live->password == LIVE_PASSWORD_SAME)
+		return;
+	if (live && !user->password) {
+		diagnose(&plan->warnings, change.place, "the password of %s was not compared, because %s is missing",
+			 change.name.p, source);
+		return;
+	}
+	change.after = pool_printf(plan->arena, "from %s", source);
+	change.is_refresh = live && live->password == LIVE_PASSWORD_UNKNOWN;
+	plan_add(plan, change);
+	if (is_callers_login(plan, user) && user->password && !str_is(plan->live->caller.password, user->password))
+		plan_add_hazard(plan, HAZARD_LOCKOUT, user->entry.name,
+				pool_printf(plan->arena, "this command is logged in as %s, whose password is replaced",
+					    change.name.p));
+}
+
+static void plan_user(struct plan *plan, const struct spec_user *user)
+{
+	const struct live_user *live = pool_find_named(plan->live->users, plan->live->users_n, user->entry.name);
+	const char *reason = entry_check_user(user->entry.name);
+	bool has_password = user->password_variable || user->password_file;
+
+	if (reason && has_password && !live) {
+		diagnose(&plan->errors, user->entry.place, "no user can be named \"%s\": %s", user->entry.name.p,
+			 reason);
+		return;
+	}
+	/* Otherwise "User:bob" with "absent: true" would look as if it had removed bob. */
+	if (reason && !str_is(user->entry.name, "*"))
+		diagnose(&plan->warnings, user->entry.place, "\"%s\" is probably not the user that you mean: %s",
+			 user->entry.name.p, reason);
+	if (user->entry.is_absent && live)
+		plan_user_deletion(plan, user, live);
+	if (has_password)
+		plan_password(plan, user, live);
+}
+
+/* ---- quotas ---- */
+
+static struct str describe_entity(struct arena *arena, const struct auth_quota *quota)
+{
+	char text[ENTITY_BYTES];
+	struct text t = text_open(text, sizeof text);
+
+	for (enum quota_entity_type type = 0; type < QUOTA_ENTITY_N; type++) {
+		struct str name = quota->entity[type].name;
+
+		if (!quota->entity[type].present)
+			continue;
+		text_printf(&t, "%s%s=", t.len > 0 ? "," : "", quota_entity_name(type));
+		text_str(&t, name.len < 0 ? STR("<default>") : name);
+	}
+	return pool_copy(arena, str_of(text));
+}
+
+static void plan_limits(struct plan *plan, const struct auth_quota *entity, const double *before, const double *after,
+			struct place place)
+{
+	for (enum quota_key key = 0; key < QUOTA_KEY_N; key++) {
+		if (plan_is_same_number(before[key], after[key]))
+			continue;
+		struct change change = {
+			.kind = CHANGE_QUOTA,
+			.action = after[key] > 0 ? ACTION_ADD : ACTION_REMOVE,
+			.owner = OWNER_QUOTA,
+			.name = describe_entity(plan->arena, entity),
+			.field = quota_key_name(key),
+			.before = before[key] > 0 ? pool_printf(plan->arena, "%.15g", before[key]) : NULL,
+			.after = after[key] > 0 ? pool_printf(plan->arena, "%.15g", after[key]) : NULL,
+			.place = place,
+			.quota = entity,
+			.quota_key = key,
+			.limit = after[key],
+		};
+
+		if (change.before && change.after)
+			change.action = ACTION_CHANGE;
+		plan_add(plan, change);
+	}
+}
+
+static void check_entity(struct plan *plan, const struct spec_quota *declared, bool exists)
+{
+	bool has_limit = false;
+
+	for (enum quota_key key = 0; key < QUOTA_KEY_N; key++)
+		has_limit |= declared->quota.limits[key] > 0;
+	for (enum quota_entity_type type = 0; type < QUOTA_ENTITY_N; type++) {
+		const struct quota_name *name = &declared->quota.entity[type];
+		const char *reason = name->present ? entry_check_quota_name(type, name->name) : NULL;
+
+		if (reason)
+			diagnose(has_limit && !exists ? &plan->errors : &plan->warnings, declared->place,
+				 "the quota for \"%s\" never applies: %s", name->name.p, reason);
+	}
+}
+
+static void plan_quotas(struct plan *plan)
+{
+	static const double none[QUOTA_KEY_N];
+	const struct spec *spec = plan->spec;
+	const struct live *live = plan->live;
+
+	for (int32_t i = 0; i < spec->quotas_n; i++) {
+		const struct spec_quota *declared = &spec->quotas[i];
+		const struct auth_quota *present =
+			pool_find(declared, live->quotas, live->quotas_n, sizeof *live->quotas, auth_compare_quotas);
+
+		check_entity(plan, declared, present != NULL);
+		plan_limits(plan, &declared->quota, present ? present->limits : none, declared->quota.limits,
+			    declared->place);
+	}
+	for (int32_t i = 0; i < live->quotas_n; i++) {
+		const struct auth_quota *present = &live->quotas[i];
+		const struct quota_name *user = &present->entity[QUOTA_USER];
+		const struct spec_user *owner = user->present ? find_user(plan, user->name) : NULL;
+
+		if (owner &&
+		    !pool_find(present, spec->quotas, spec->quotas_n, sizeof *spec->quotas, auth_compare_quotas))
+			plan_limits(plan, present, present->limits, none, owner->entry.place);
+	}
+}
+
+void plan_access(struct plan *plan)
+{
+	for (int32_t i = 0; i < plan->spec->users_n; i++)
+		plan_user(plan, &plan->spec->users[i]);
+	if (plan->live->lacks_authorizer && plan->spec->acls_n > 0)
+		diagnose(
+			&plan->errors, plan->spec->acls->place,
+			"the brokers have no authorizer, and so no ACLs; set authorizer.class.name, or leave the users "
+			"out with --only topics,subjects");
+	else
+		plan_acls(plan);
+	plan_quotas(plan);
+}

@@ -1,0 +1,253 @@
+/* plan_print.c - see plan_print.h. */
+#include "tools/apply/plan_print.h"
+
+#include "tools/printable.h"
+
+#define ERRORS_SHOWN 50
+
+static const char *const owners[] = { "topic", "user", "quota", "subject" };
+
+/* ---- order ---- */
+
+/* By owner, whose own order stays that of the requests. */
+static int compare_for_reading(const void *a, const void *b)
+{
+	const struct change *x = *(const struct change *const *)a, *y = *(const struct change *const *)b;
+	int order = x->owner != y->owner ? (int)x->owner - (int)y->owner : str_cmp(x->name, y->name);
+
+	return order != 0 ? order : (x > y) - (x < y);
+}
+
+static const struct change **sort_for_reading(const struct plan *plan)
+{
+	const size_t size = sizeof(const struct change *);
+	const struct change **v = (const struct change **)pool_array(plan->arena, (size_t)plan->changes_n, size);
+
+	for (int32_t i = 0; i < plan->changes_n; i++)
+		v[i] = &plan->changes[i];
+	pool_sort((void *)v, plan->changes_n, size, compare_for_reading);
+	return v;
+}
+
+static int compare_diagnostics(const void *a, const void *b)
+{
+	const struct diagnostic *x = a, *y = b;
+	int order = str_cmp(str_of(x->place.file), str_of(y->place.file));
+
+	if (order == 0)
+		order = x->place.line - y->place.line;
+	return order != 0 ? order : strcmp(x->text, y->text);
+}
+
+/* A sorted copy without repetitions. One line of a file may stand for many changes that fail alike. */
+static struct diagnostics tidy(const struct diagnostics *list)
+{
+	struct diagnostics copy = { list->arena, pool_array(list->arena, (size_t)list->n, sizeof *list->v), 0 };
+
+	for (int32_t i = 0; i < list->n; i++)
+		copy.v[i] = list->v[i];
+	pool_sort(copy.v, list->n, sizeof *copy.v, compare_diagnostics);
+	for (int32_t i = 0; i < list->n; i++)
+		if (copy.n == 0 || compare_diagnostics(&copy.v[copy.n - 1], &copy.v[i]) != 0)
+			copy.v[copy.n++] = copy.v[i];
+	return copy;
+}
+
+/* ---- text ---- */
+
+static const char *describe_option(const struct plan *plan, const struct hazard *hazard)
+{
+	if (hazard->kind == HAZARD_LOCKOUT)
+		return "--allow-lockout";
+	if (hazard->kind == HAZARD_OPEN_ACCESS)
+		return "--allow-open-access";
+	return pool_printf(plan->arena, "--allow-data-loss %s", hazard->name.p);
+}
+
+static const char *describe_value(const struct plan *plan, const struct change *change, const char *value)
+{
+	if (value)
+		return value[0] ? value : "\"\"";
+	if (change->default_value && change->default_value[0])
+		return pool_printf(plan->arena, "%s (default)", change->default_value);
+	return change->kind == CHANGE_QUOTA ? "none" : "the default";
+}
+
+static void print_new_topic(const struct plan *plan, const struct spec_topic *topic)
+{
+	const char *partitions = topic->partitions > 0 ? pool_printf(plan->arena, "%d", topic->partitions) : "default";
+	int32_t replicas = topic->replication_factor;
+
+	printable_line(stdout, "+ topic %s: partitions %s, replication-factor %s", topic->entry.name.p, partitions,
+		       replicas > 0 ? pool_printf(plan->arena, "%d", replicas) : "default");
+	for (int32_t i = 0; i < topic->settings_n; i++)
+		printable_line(stdout, "+ topic %s: %s %s", topic->entry.name.p, topic->settings[i].name.p,
+			       topic->settings[i].value.p);
+}
+
+static void print_change(const struct plan *plan, const struct change *change)
+{
+	char sign = "+~-"[change->action];
+	const char *owner = owners[change->owner], *name = change->name.p;
+
+	if (change->kind == CHANGE_CREATE_TOPIC)
+		print_new_topic(plan, change->topic);
+	else if (change->is_refresh)
+		printable_line(stdout, "  user %s: password %s is stored again, since this listener cannot compare it",
+			       name, change->after);
+	else if (!change->field)
+		printable_line(stdout, "%c %s %s", sign, owner, name);
+	else if (change->kind == CHANGE_ADD_ACL || change->kind == CHANGE_REMOVE_ACL)
+		printable_line(stdout, "%c user %s: %s", sign, name, change->after ? change->after : change->before);
+	else if (change->kind == CHANGE_DELETE_USER)
+		printable_line(stdout, "- user %s: password", name);
+	else if (change->kind == CHANGE_PASSWORD || (change->kind == CHANGE_SCHEMA && !change->before))
+		printable_line(stdout, "%c %s %s: %s %s", sign, owner, name, change->field, change->after);
+	else
+		printable_line(stdout, "%c %s %s: %s %s -> %s", sign, owner, name, change->field,
+			       describe_value(plan, change, change->before),
+			       describe_value(plan, change, change->after));
+}
+
+static void print_hazard(const struct plan *plan, const struct hazard *hazard)
+{
+	const char *counts = "";
+
+	if (hazard->records_lost >= 0)
+		counts = pool_printf(plan->arena, " (now about %lld of %lld records)", (long long)hazard->records_lost,
+				     (long long)hazard->records);
+	else if (hazard->records >= 0)
+		counts = pool_printf(plan->arena, " (it has about %lld records)", (long long)hazard->records);
+	if (hazard->kind == HAZARD_DATA_LOSS)
+		printable_line(stdout, "! %s %s: %s%s", owners[hazard->owner], hazard->name.p, hazard->text, counts);
+	else
+		printable_line(stdout, "! %s", hazard->text);
+	printable_line(stdout, "!   %s %s", hazard->is_allowed ? "allowed by" : "needs", describe_option(plan, hazard));
+}
+
+static const char *describe_place(struct arena *arena, struct place place)
+{
+	if (!place.file)
+		return "";
+	return place.line > 0 ? pool_printf(arena, "%s:%d: ", place.file, place.line) :
+				pool_printf(arena, "%s: ", place.file);
+}
+
+void plan_print(const struct plan *plan)
+{
+	const struct change **changes = sort_for_reading(plan);
+	const struct diagnostics warnings = tidy(&plan->warnings);
+	int32_t counts[3] = { 0 };
+
+	for (int32_t i = 0; i < plan->changes_n; i++) {
+		print_change(plan, changes[i]);
+		counts[changes[i]->action] += !changes[i]->is_refresh;
+	}
+	for (int32_t i = 0; i < warnings.n; i++)
+		printable_line(stdout, "! %s%s", describe_place(plan->arena, warnings.v[i].place), warnings.v[i].text);
+	for (int32_t i = 0; i < plan->hazards_n; i++)
+		print_hazard(plan, &plan->hazards[i]);
+	if (plan->differences > 0)
+		printf("Plan: %d to add, %d to change, %d to remove.\n", counts[ACTION_ADD], counts[ACTION_CHANGE],
+		       counts[ACTION_REMOVE]);
+	else if (plan->errors.n == 0)
+		printf("No changes.\n");
+	(void)fflush(stdout);
+}
+
+void plan_print_errors(const struct diagnostics *errors)
+{
+	const struct diagnostics list = tidy(errors);
+
+	for (int32_t i = 0; i < list.n && i < ERRORS_SHOWN; i++)
+		printable_line(stderr, "moldau: %s%s", describe_place(list.arena, list.v[i].place), list.v[i].text);
+	if (list.n > ERRORS_SHOWN)
+		printable_line(stderr, "moldau: and %d more errors", list.n - ERRORS_SHOWN);
+}
+
+/* ---- JSON ---- */
+
+/* Bytes that are not UTF-8 are escaped. */
+static json_t *make_text(const char *text)
+{
+	json_t *string = text ? json_string(text) : json_null();
+
+	if (string)
+		return string;
+	char *printable = printable_copy(text);
+
+	string = json_string(printable);
+	mem_free(printable);
+	return string;
+}
+
+static json_t *make_count(int64_t count, int64_t least)
+{
+	return count >= least ? json_integer(count) : json_null();
+}
+
+static json_t *add_place(json_t *object, struct place place)
+{
+	json_object_set_new(object, "file", make_text(place.file));
+	json_object_set_new(object, "line", make_count(place.line, 1));
+	return object;
+}
+
+static json_t *make_new_topic(const struct spec_topic *topic)
+{
+	json_t *config = json_object();
+
+	for (int32_t i = 0; i < topic->settings_n; i++)
+		json_object_set_new(config, topic->settings[i].name.p, make_text(topic->settings[i].value.p));
+	return json_pack("{s:o, s:o, s:o}", "partitions", make_count(topic->partitions, 1), "replication_factor",
+			 make_count(topic->replication_factor, 1), "config", config);
+}
+
+static json_t *make_change(const struct change *change)
+{
+	static const char *const actions[] = { "add", "change", "remove" };
+	json_t *after = change->kind == CHANGE_CREATE_TOPIC ? make_new_topic(change->topic) : make_text(change->after);
+	json_t *object = json_pack("{s:s, s:s, s:o, s:o, s:o, s:o}", "action",
+				   change->is_refresh ? "refresh" : actions[change->action], "type",
+				   owners[change->owner], "name", make_text(change->name.p), "field",
+				   make_text(change->field), "old", make_text(change->before), "new", after);
+
+	if (change->kind == CHANGE_SETTING)
+		json_object_set_new(object, "default", make_text(change->default_value));
+	return add_place(object, change->place);
+}
+
+static json_t *make_hazard(const struct plan *plan, const struct hazard *hazard)
+{
+	static const char *const kinds[] = { "data_loss", "open_access", "lockout" };
+
+	return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:b}", "kind", kinds[hazard->kind], "name",
+			 make_text(hazard->name.p), "message", make_text(hazard->text), "records",
+			 make_count(hazard->records, 0), "records_lost", make_count(hazard->records_lost, 0), "option",
+			 make_text(describe_option(plan, hazard)), "allowed", hazard->is_allowed);
+}
+
+static json_t *make_diagnostics(const struct diagnostics *all)
+{
+	const struct diagnostics list = tidy(all);
+	json_t *array = json_array();
+
+	for (int32_t i = 0; i < list.n; i++)
+		json_array_append_new(
+			array, add_place(json_pack("{s:o}", "message", make_text(list.v[i].text)), list.v[i].place));
+	return array;
+}
+
+json_t *plan_to_json(const struct plan *plan)
+{
+	const struct change **sorted = sort_for_reading(plan);
+	json_t *changes = json_array(), *hazards = json_array();
+
+	for (int32_t i = 0; i < plan->changes_n; i++)
+		json_array_append_new(changes, make_change(sorted[i]));
+	for (int32_t i = 0; i < plan->hazards_n; i++)
+		json_array_append_new(hazards, make_hazard(plan, &plan->hazards[i]));
+	return json_pack("{s:b, s:o, s:o, s:o, s:o}", "differs", plan->differences > 0, "changes", changes, "hazards",
+			 hazards, "warnings", make_diagnostics(&plan->warnings), "errors",
+			 make_diagnostics(&plan->errors));
+}

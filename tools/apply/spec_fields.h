@@ -1,0 +1,42 @@
+/* spec_fields.h - reads the values of a file's nodes. Each function adds an error for what it cannot use. */
+#ifndef TOOLS_APPLY_SPEC_FIELDS_H
+#define TOOLS_APPLY_SPEC_FIELDS_H
+
+#include "tools/apply/spec.h"
+
+#define FIELDS_MAX 16
+
+struct reader {
+	struct spec *spec;
+	struct arena *arena;
+	const char *file;
+};
+
+#define reader_fail(r, line, ...) diagnose(&(r)->spec->errors, (struct place){ (r)->file, line }, __VA_ARGS__)
+
+/* An empty value counts as an empty mapping or list. `what` names the node in the error. */
+bool field_is_mapping(struct reader *r, const struct tree_item *item, const char *what);
+bool field_is_list(struct reader *r, const struct tree_item *item, const char *what);
+/* The same as field_is_mapping(), and every key must be one of `keys`, which ends with NULL. */
+bool field_has_only(struct reader *r, const struct tree_item *item, const char *what, const char *const *keys);
+void field_refuse_key(struct reader *r, const struct tree_item *field, const char *what, const char *const *keys);
+/* NULL if the mapping lacks the key. */
+const struct tree_item *field_find(const struct tree_item *mapping, const char *key);
+
+/* These take a NULL field, and then return null, false or 0, as they do after an error. */
+struct str field_text(struct reader *r, const struct tree_item *field);
+bool field_flag(struct reader *r, const struct tree_item *field);
+int32_t field_count(struct reader *r, const struct tree_item *field, int32_t max);
+/* The one of `choices`, which ends with NULL, that the value is in any case. */
+const char *field_choice(struct reader *r, const struct tree_item *field, const char *const *choices);
+/* A list of texts, or a single one. Returns how many items *ret has, each of which is a scalar. */
+int32_t field_names(struct reader *r, const struct tree_item *field, const struct tree_item **ret);
+
+/* The name, the place and "absent" of a topic, user or subject. */
+struct spec_entry field_entry(struct reader *r, const struct tree_item *item);
+
+/* In spec_access.c. */
+void spec_read_user(struct reader *r, const struct tree_item *item);
+void spec_read_quota(struct reader *r, const struct tree_item *item);
+
+#endif
