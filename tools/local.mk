@@ -134,5 +134,6 @@ compile_commands.json: $(BUILT_SOURCES)
 .PHONY: compile_commands.json
 CLEANFILES += compile_commands.json
 dist_noinst_SCRIPTS += %D%/build/check-format.py %D%/build/compile-commands.py
-moldau_SOURCES += %D%/letters/letters.h %D%/letters/letter_topic.c %D%/letters/list.c %D%/letters/resend.c
+moldau_SOURCES += %D%/letters/letters.h %D%/letters/letter_headers.c \
+	%D%/letters/letter_topic.c %D%/letters/list.c %D%/letters/resend.c
 moldau_SOURCES += %D%/control/access_requests.c %D%/control/access_requests.h %D%/profile/relay.c

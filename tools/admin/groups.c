@@ -237,6 +237,26 @@ void groups_leaders(struct kc *k, struct progress *v, uint32_t n)
 					v[c].leader = m.topics[i].partitions[p].leader_id;
 }
 
+/* Adds the other partitions of the topics in v. A table without them would look as if no records waited there. */
+static void add_other_partitions(struct kc *k, struct progress **v, uint32_t *n)
+{
+	struct metadata_response m;
+	uint32_t known = *n;
+
+	if (known == 0 || kc_metadata(k, NULL, &m) != OK)
+		return;
+	for (int32_t i = 0; i < m.topics_n; i++) {
+		bool is_read = false;
+
+		for (uint32_t c = 0; c < known && !is_read; c++)
+			is_read = str_is(m.topics[i].name, (*v)[c].topic);
+		for (int32_t p = 0; is_read && p < m.topics[i].partitions_n; p++)
+			(void)groups_progress(v, n, m.topics[i].name, m.topics[i].partitions[p].partition_index);
+	}
+	for (uint32_t c = known; c < *n; c++)
+		(*v)[c].is_unread = true;
+}
+
 static void number_cell(struct cli_table *t, int64_t n)
 {
 	if (n < 0)
@@ -295,10 +315,26 @@ static void show_status(const struct progress *progress, const json_t *health, s
 {
 	json_t *status = groups_partition_status(health, progress->topic, progress->partition);
 
+	/* The end was asked for after the offset, which the coordinator cannot do. */
+	if (progress->end >= 0 && progress->offset > progress->end)
+		json_object_set_new(status, "status", json_string("beyond_end"));
 	cli_table_cell(table, "%s", json_string_value(json_object_get(status, "status")));
 	groups_duration_cell(table, json_object_get(status, "lag_ms"));
 	groups_duration_cell(table, json_object_get(status, "catch_up_ms"));
 	json_object_update_new(row, status);
+}
+
+/* All records of the partition; -1: not known. */
+static int64_t count_records(struct kc *k, struct kafka_route *route, int64_t end, const struct offset_gaps *gaps)
+{
+	int64_t start;
+	int16_t code;
+
+	if (end <= 0)
+		return end;
+	if (route_list_offset(k, route, ROUTE_EARLIEST, &code, &start) != OK || code != 0)
+		return -1;
+	return offset_gaps_distance(gaps, start, end);
 }
 
 /* -1: not known. Frees v. */
@@ -325,6 +361,10 @@ static void show_progress(struct kc *k, const char *group, struct progress *v, u
 
 		if (c->lag >= 0)
 			lag = c->lag;
+		if (c->is_unread)
+			lag = count_records(k, &route, c->end, &gaps);
+		if (c->is_unread && lag == 0)
+			continue;
 		cli_table_cell(t, "%s", group);
 		cli_table_cell(t, "%s", c->topic);
 		cli_table_cell(t, "%d", c->partition);
@@ -403,6 +443,8 @@ static int describe_one(struct kc *k, const char *group, const struct descriptio
 	json_t *health = d->with_health && status == CLI_OK ? groups_load_health(k, &route, true) : NULL;
 
 	groups_add_uncommitted(health, &v, &n);
+	if (!share && status == CLI_OK)
+		add_other_partitions(k, &v, &n);
 	show_progress(k, group, v, n, d, health, offsets);
 	json_array_append_new(d->all, json_pack("{ss so so so sO? sO? sO? so*}", "group", group, "state", state,
 		"members", members, "offsets", offsets, "findings", json_object_get(health, "findings"),

@@ -11,6 +11,7 @@ struct progress {			/* of a group in one partition */
 	int32_t partition, leader;
 	int64_t offset, end;		/* committed, and the log's; -1: none, not known */
 	int64_t lag;			/* of a share group, or without an offset; else -1 */
+	bool is_unread;			/* the group reads only other partitions of the topic */
 };
 
 /* That of the partition among the *n in *v, made when there is none. *v is mem_alloc'd. */

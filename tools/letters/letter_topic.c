@@ -2,7 +2,6 @@
 #include "base/conf.h"
 #include "base/mem.h"
 #include "base/strings.h"
-#include "group/share_letter.h"
 #include "letters.h"
 #include "meta/dead_letters.h"
 #include "tools/admin/admin_command.h"
@@ -40,70 +39,19 @@ void letter_set_record(struct letter *letter, const struct batch_record *record)
 	letter->record.header_end = at;
 }
 
-static int64_t parse_number(struct str text, int64_t max)
-{
-	int64_t number;
-
-	return text.len > 0 && conf_parse_int(text, &number) && number >= 0 && number <= max ? number : -1;
-}
-
-/* Text that does not fit would name something else. */
-static void copy_text(struct str text, char *ret, size_t cap)
-{
-	bool fits = text.len > 0 && (size_t)text.len < cap && !memchr(text.p, 0, (size_t)text.len);
-
-	ret[0] = 0;
-	if (fits)
-		(void)snprintf(ret, cap, "%.*s", text.len, text.p);
-}
-
-static void take_header(struct letter *letter, struct str name, struct str value)
-{
-	if (str_is(name, LETTER_HEADER_TOPIC))
-		copy_text(value, letter->topic, sizeof letter->topic);
-	else if (str_is(name, LETTER_HEADER_TOPIC_ID))
-		copy_text(value, letter->topic_id, sizeof letter->topic_id);
-	else if (str_is(name, LETTER_HEADER_PARTITION))
-		letter->source_partition = parse_number(value, INT32_MAX);
-	else if (str_is(name, LETTER_HEADER_OFFSET))
-		letter->source_offset = parse_number(value, INT64_MAX - 1);
-	else if (str_is(name, LETTER_HEADER_DELIVERIES))
-		letter->deliveries = parse_number(value, INT32_MAX);
-	else if (str_is(name, LETTER_HEADER_OMITTED))
-		copy_text(value, letter->omitted, sizeof letter->omitted);
-	else if (str_is(name, LETTER_HEADER_MESSAGE) && str_is(value, LETTER_MESSAGE_REJECTED))
-		letter->reason = "rejected";
-	else if (str_is(name, LETTER_HEADER_MESSAGE) && str_is(value, LETTER_MESSAGE_EXCEEDED))
-		letter->reason = "delivery_limit";
-	else if (!str_has_prefix(name, STR(LETTER_HEADER_PREFIX)))
-		letter->has_copy = true;
-}
-
 /* Several groups may share a dead-letter topic. */
 static bool on_record(void *ctx, const struct fetched_record *fetched)
 {
 	struct letter_topic *t = ctx;
-	struct batch_record record = fetched->record;
 	struct letter letter = {
 		.partition = fetched->partition,
-		.offset = record.offset,
-		.timestamp = record.timestamp,
-		.source_partition = -1,
-		.source_offset = -1,
-		.deliveries = -1,
-		.reason = "unknown",
-		.has_copy = record.key.len >= 0 || record.value.len >= 0,
+		.offset = fetched->record.offset,
+		.timestamp = fetched->record.timestamp,
 	};
-	struct batch_header header;
-	bool is_of_group = false;
+	enum letter_owner owner = letter_read_headers(fetched->record, t->group, &letter);
 
-	while (batch_header_next(&record, &header) == OK) {
-		if (str_is(header.key, LETTER_HEADER_GROUP))
-			is_of_group = str_is(str_of_bytes(header.value), t->group);
-		else
-			take_header(&letter, header.key, str_of_bytes(header.value));
-	}
-	if (is_of_group) {
+	t->passed_over += owner == LETTER_OF_NOBODY;
+	if (owner == LETTER_OF_GROUP) {
 		letter_set_record(&letter, &fetched->record);
 		t->chunk[t->chunk_n++] = letter;
 	}
@@ -129,7 +77,7 @@ json_t *letter_to_json(const struct letter *letter)
 	json_object_set_new(o, "source_partition", number_or_null(letter->source_partition));
 	json_object_set_new(o, "source_offset", number_or_null(letter->source_offset));
 	json_object_set_new(o, "deliveries", number_or_null(letter->deliveries));
-	json_object_set_new(o, "reason", json_string(letter->reason));
+	set_text_or_null(o, "reason", letter->reason);
 	json_object_set_new(o, "has_copy", json_boolean(letter->has_copy));
 	set_text_or_null(o, "copy_omitted", letter->omitted);
 	return o;
@@ -158,11 +106,12 @@ static int find_name(struct letter_topic *t)
 	if (response.results[0].error_code)
 		return kc_refused(what, response.results[0].error_code, response.results[0].error_message);
 	if (response.results[0].configs_n == 1)
-		copy_text(conf_trim(response.results[0].configs[0].value), t->name, sizeof t->name);
+		letter_copy_text(conf_trim(response.results[0].configs[0].value), t->name, sizeof t->name);
 	if (t->name[0])
 		return CLI_OK;
 	cli_error("the group has no dead-letter topic", t->group,
-		  "Set its " DEAD_LETTERS_TOPIC ", or name a topic with --dead-letter-topic.");
+		  "Name the topic with --dead-letter-topic. For a share group, you can also set " DEAD_LETTERS_TOPIC
+		  ".");
 	return CLI_FAILED;
 }
 
@@ -188,7 +137,7 @@ int letter_topic_open(struct letter_topic *t, struct kc *k, const struct cli *c)
 	t->reader.on_record = on_record;
 	t->reader.ctx = t;
 	cli_require_single(c, "dead-letter-topic");
-	copy_text(str_of(cli_value(c, "dead-letter-topic", "")), t->name, sizeof t->name);
+	letter_copy_text(str_of(cli_value(c, "dead-letter-topic", "")), t->name, sizeof t->name);
 	if (cli_has(c, "dead-letter-topic") && !t->name[0])
 		return admin_command_usage("--dead-letter-topic needs the name of a topic", NULL);
 	int status = t->name[0] ? CLI_OK : find_name(t);
@@ -209,6 +158,12 @@ static void clear_chunk(struct letter_topic *t)
 
 void letter_topic_close(struct letter_topic *t)
 {
+	if (t->passed_over > 0)
+		printable_line(stderr,
+			       "moldau: warning: records of %s that were passed over, because their headers name no "
+			       "group: %lld. Kafka Connect adds such headers only with "
+			       "errors.deadletterqueue.context.headers.enable=true",
+			       t->name, (long long)t->passed_over);
 	clear_chunk(t);
 	reader_release(&t->reader);
 	mem_free(t->chunk);

@@ -1,5 +1,6 @@
 /*
- * letters.h - `moldau groups dead-letters` and `resend`: the dead letters of a share group [KIP-1191].
+ * letters.h - `moldau groups dead-letters` and `resend`: the dead letters of a group, as share groups
+ * [KIP-1191], Spring Kafka and Kafka Connect write them.
  *
  * Both work as any client does, with the user's own permissions. How far the letters were sent again is
  * the committed offset of the consumer group GROUP.resent in the dead-letter topic. It never expires.
@@ -11,6 +12,7 @@
 #include "tools/records/reader.h"
 
 #define LETTERS_TOPIC_BYTES 250
+#define LETTERS_SOURCE_BYTES (LETTERS_TOPIC_BYTES + 48)
 #define LETTERS_CHUNK 1000
 
 struct letter {
@@ -19,7 +21,9 @@ struct letter {
 	char topic[LETTERS_TOPIC_BYTES];	/* of the record that failed; "": the letter does not name it */
 	char topic_id[UUID_TEXT + 1];	/* of the record that failed; Kafka and release 0.6.0 do not name it */
 	int64_t source_partition, source_offset, deliveries;	/* -1: the letter does not say */
-	const char *reason;		/* "rejected", "delivery_limit" or "unknown" */
+	char reason[200];		/* "rejected", "delivery_limit", the class of an exception, or "unknown" */
+	const struct letter_writer *writer;
+	bool is_of_share_group;		/* else an application has written it */
 	char omitted[32];		/* why it has no copy although it should; "": it does not say */
 	bool has_copy;
 	struct batch_record record;	/* points into `memory` */
@@ -37,14 +41,33 @@ struct letter_topic {
 	struct reader reader;
 	struct letter *chunk;		/* what was read last: LETTERS_CHUNK at most */
 	size_t chunk_n;
+	int64_t passed_over;		/* records that were read, and are no letters of any group */
 };
 
 /* Those that return an int return an exit status, and have printed a failure. */
+
+/* ---- letter_headers.c ---- */
+
+enum letter_owner {
+	LETTER_OF_GROUP,
+	LETTER_OF_OTHER_GROUP,
+	LETTER_OF_NOBODY,
+};
+
+/* Sets the members of *letter that the headers tell. They mean nothing unless the letter is the group's. */
+enum letter_owner letter_read_headers(struct batch_record record, const char *group, struct letter *letter);
+/* Whether the letter's writer has added this header to those of the record that failed. */
+bool letter_is_added_header(const struct letter *letter, struct str name);
+/* "orders-0@17", without the parts that the letter does not name. */
+void letter_format_source(const struct letter *letter, char ret[LETTERS_SOURCE_BYTES]);
+/* Text that does not fit would name something else, so it becomes "". */
+void letter_copy_text(struct str text, char *ret, size_t cap);
 
 /* ---- letter_topic.c ---- */
 
 /* Close it also after a failure. */
 int letter_topic_open(struct letter_topic *t, struct kc *k, const struct cli *c);
+/* It says how many records were passed over. */
 void letter_topic_close(struct letter_topic *t);
 /* Opening does this too. */
 int letter_topic_load_positions(struct letter_topic *t);

@@ -27,15 +27,19 @@ static void add_preview(struct cli_table *table, const struct letter *letter, st
 
 static void add_cells(struct cli_table *table, const struct letter *letter, bool was_resent)
 {
+	char source[LETTERS_SOURCE_BYTES];
 	struct buf time;
 
+	letter_format_source(letter, source);
 	buf_init(&time, 64);
 	(void)time_format_as_strftime(STR("%Y-%m-%dT%H:%M:%SZ"), letter->timestamp, &time);
 	cli_table_cell(table, "%d:%lld", letter->partition, (long long)letter->offset);
 	cli_table_cell(table, "%.*s", (int)time.len, time.len > 0 ? (const char *)time.p : "");
-	cli_table_cell(table, "%s-%lld@%lld", letter->topic, (long long)letter->source_partition,
-		       (long long)letter->source_offset);
-	cli_table_cell(table, "%lld", (long long)letter->deliveries);
+	cli_table_cell(table, "%s", source);
+	if (letter->deliveries < 0)
+		cli_table_cell(table, "-");
+	else
+		cli_table_cell(table, "%lld", (long long)letter->deliveries);
 	cli_table_cell(table, "%s", letter->reason);
 	cli_table_cell(table, "%s", was_resent ? "yes" : "no");
 	add_preview(table, letter, letter->record.key);

@@ -9,7 +9,6 @@
 #include "base/crc32c.h"
 #include "base/mem.h"
 #include "base/strings.h"
-#include "group/share_letter.h"
 #include "letters.h"
 #include "os/clock_os.h"
 #include "tools/admin/admin_command.h"
@@ -33,6 +32,7 @@ struct resend {
 	int32_t to_partitions;
 	struct progress *sources;	/* the partitions that the group reads */
 	uint32_t sources_n;
+	bool has_sources;
 	struct reader source_reader;
 	struct letter *wanted;		/* whose record is being read; NULL once it is found */
 	struct letter *batch[LETTERS_CHUNK];	/* of the chunk, for one partition */
@@ -81,7 +81,7 @@ static int add_record(struct batch_builder *builder, const struct letter *letter
 	int32_t n = 0;
 
 	while (batch_header_next(&record, &headers[n]) == OK)
-		n += !letter->has_copy || !str_has_prefix(headers[n].key, STR(LETTER_HEADER_PREFIX));
+		n += !letter->has_copy || !letter_is_added_header(letter, headers[n].key);
 	int err = batch_builder_add(builder, clock_os()->wall_ms(clock_os()), record.key, record.value, headers, n);
 
 	mem_free(headers);
@@ -246,6 +246,19 @@ static int check_topic_id(struct resend *r, struct letter *letter)
 	return CLI_OK;
 }
 
+/* Only the first letter tells whether the group is a share group. */
+static int load_sources(struct resend *r, const struct letter *letter)
+{
+	struct kafka_route group = route_to_group(r->letters.group);
+
+	if (r->has_sources)
+		return CLI_OK;
+	r->has_sources = true;
+	if (letter->is_of_share_group)
+		return groups_share_offsets(r->letters.k, &group, &r->sources, &r->sources_n);
+	return groups_committed(r->letters.k, &group, &r->sources, &r->sources_n);
+}
+
 /* Whoever may write to the dead-letter topic could otherwise have this user read from or write to any topic. */
 static bool group_reads(const struct resend *r, const struct letter *letter)
 {
@@ -263,6 +276,9 @@ static int refuse_foreign(const struct resend *r, const struct letter *letter)
 	(void)snprintf(what, sizeof what, "letter %d:%lld is of %s-%lld, which the group does not read",
 		       letter->partition, (long long)letter->offset, letter->topic,
 		       (long long)letter->source_partition);
+	if (letter->source_partition < 0)
+		(void)snprintf(what, sizeof what, "letter %d:%lld does not name the partition of its record",
+			       letter->partition, (long long)letter->offset);
 	(void)snprintf(hint, sizeof hint, "Send copies elsewhere with --to TOPIC, or pass it with "
 					  "\"moldau groups reset GROUP.resent --topic %s:%d --to-offset %lld\".",
 		       r->letters.name,
@@ -280,6 +296,8 @@ static bool is_duplicate(struct resend *r, const struct letter *letter)
 	(void)snprintf(key, sizeof key, "%s %s %lld %lld %x", letter->topic, letter->topic_id,
 		       (long long)letter->source_partition, (long long)letter->source_offset,
 		       crc32c(0, letter->memory, bytes));
+	if (letter->source_offset < 0)	/* equal records are then not known to be the same one */
+		return false;
 	if (json_object_get(r->seen, key))
 		return true;
 	json_object_set_new_nocheck(r->seen, key, json_true());
@@ -288,9 +306,12 @@ static bool is_duplicate(struct resend *r, const struct letter *letter)
 
 static int send_letter(struct resend *r, struct letter *letter)
 {
-	if ((!r->to || !letter->has_copy) && !group_reads(r, letter)) {
-		int status = flush(r);
+	int status = load_sources(r, letter);
 
+	if (status != CLI_OK)
+		return status;
+	if ((!r->to || !letter->has_copy) && !group_reads(r, letter)) {
+		status = flush(r);
 		return status != CLI_OK ? status : refuse_foreign(r, letter);
 	}
 	if (is_duplicate(r, letter)) {
@@ -298,8 +319,7 @@ static int send_letter(struct resend *r, struct letter *letter)
 		return CLI_OK;
 	}
 	r->wanted = NULL;
-	int status = letter->has_copy ? CLI_OK : read_source(r, letter);
-
+	status = letter->has_copy ? CLI_OK : read_source(r, letter);
 	if (status == CLI_OK && !letter->has_copy && !r->wanted)
 		status = check_topic_id(r, letter);
 	if (status != CLI_OK)
@@ -420,7 +440,6 @@ static int send_chosen(struct resend *r, const char *text)
 
 static int send_letters(struct resend *r)
 {
-	struct kafka_route group = route_to_group(r->letters.group);
 	struct metadata_response metadata;
 	int status = r->to ? route_describe_topic(r->letters.k, r->to, &metadata) : CLI_OK;
 	const char *chosen;
@@ -429,8 +448,6 @@ static int send_letters(struct resend *r)
 		r->to_partitions = metadata.topics[0].partitions_n;
 	if (status == CLI_OK && r->to && r->to_partitions <= 0)
 		status = kc_fail(r->letters.k, "cannot find the topic", E_BAD);
-	if (status == CLI_OK)
-		status = groups_share_offsets(r->letters.k, &group, &r->sources, &r->sources_n);
 	if (status == CLI_OK && r->commits)
 		return send_all(r);
 	for (int i = 0; status == CLI_OK && (chosen = cli_values(r->c, "letter", i)) != NULL; i++)
