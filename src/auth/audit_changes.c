@@ -13,6 +13,8 @@
 #define CONFIG_TYPE_BROKER 4
 #define CONFIG_TYPE_GROUP 32
 #define CONFIG_DELETE 1
+#define PARTITIONS_UNCOUNTED 10
+#define CUT_MARK "..."
 #define SEARCH_STEPS_MAX 4000000	/* for all changes of a request, whose order the client chooses */
 
 struct description {
@@ -107,15 +109,27 @@ static void add_partitions(struct reflect topic, struct text *t)
 	}
 }
 
+/* A long list is truncated, so its length comes first. */
+static void add_partition_count(struct text *t, int64_t partitions)
+{
+	if (partitions > PARTITIONS_UNCOUNTED)
+		text_printf(t, "partitions=%lld", (long long)partitions);
+}
+
 static void describe_partitions(struct reflect entry, struct description *d)
 {
+	add_partition_count(&d->detail, reflect_array(entry, "partitions").n);
 	add_partitions(entry, &d->detail);
 }
 
 static void describe_offsets(struct reflect request, struct description *d)
 {
 	struct reflect_array topics = reflect_array(request, "topics");
+	int64_t partitions = 0;
 
+	for (int32_t i = 0; i < topics.n; i++)
+		partitions += reflect_array(reflect_at(topics, i), "partitions").n;
+	add_partition_count(&d->detail, partitions);
 	for (int32_t i = 0; i < topics.n; i++)
 		add_partitions(reflect_at(topics, i), &d->detail);
 }
@@ -349,6 +363,8 @@ static void describe_entry(const struct audited_list *l, struct reflect entry, s
 	}
 	if (l->describe)
 		l->describe(entry, &d);
+	if (d.detail.len == AUDIT_VALUE_MAX)
+		memcpy(room[1] + AUDIT_VALUE_MAX - strlen(CUT_MARK), CUT_MARK, sizeof CUT_MARK);
 	mp_put_str(changes, name);
 	mp_put_bytes(changes, topic_id_of(entry));
 	mp_put_str(changes, (struct str){ room[0], (int32_t)d.resource.len });
