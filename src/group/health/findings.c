@@ -150,7 +150,7 @@ void shard_group_problems(struct shard *s, const struct lag_watch *watch, struct
 		if (tallies[kind].warnings == 0)
 			continue;
 		wording_count(&text, tallies[kind].warnings, "partition");
-		text_printf(&text, ", with a lag of %lld", (long long)tallies[kind].lag);
+		text_printf(&text, ", with a lag of %lld there", (long long)tallies[kind].lag);
 		problem.code = problem_of[kind];
 		on_problem(ctx, &problem);
 	}
