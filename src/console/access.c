@@ -6,7 +6,9 @@
 #include "base/be.h"
 #include "base/mem.h"
 #include "base/strings.h"
+#include "control/health.h"
 #include "control/security/keys.h"
+#include "json/record.h"
 #include "json/wire_json.h"
 
 #define ASSIGNMENT_BYTES_MAX ((size_t)16 << 20)
@@ -150,6 +152,19 @@ void access_filter_findings(const struct access *access, json_t *health)
 	};
 
 	access_filter(access, &transactions, health);
+}
+
+void access_filter_problems(const struct access *access, json_t *response)
+{
+	json_t *problems = json_object_get(response, "problems");
+
+	for (size_t i = json_array_size(problems); i-- > 0;) {
+		const json_t *problem = json_array_get(problems, i);
+
+		if (!health_may_show(access->control, &access->caller, access->cluster_arn,
+				     record_text(problem, "subject"), record_text(problem, "name")))
+			json_array_remove(problems, i);
+	}
 }
 
 void access_filter_members(const struct access *access, json_t *description)

@@ -41,6 +41,8 @@ bool access_check(struct access *access, const struct access_rule *rule, json_t 
 void access_filter(const struct access *access, const struct access_rule *rule, json_t *message);
 /* Removes from a response to DescribeGroupHealth the transactional ids that the key may not describe. */
 void access_filter_findings(const struct access *access, json_t *health);
+/* Removes from a response to DescribeProblems what health_may_show() hides. */
+void access_filter_problems(const struct access *access, json_t *response);
 /* Removes from a description of groups all that names topics which the key may not describe. */
 void access_filter_members(const struct access *access, json_t *description);
 

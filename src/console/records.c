@@ -222,14 +222,27 @@ static bool key_equals(struct scan *scan, const char *wanted)
 		is_key(scan, str_of_bytes(bytes_of_buf(&scan->scratch)), wanted));
 }
 
+/* The page shows a header as "NAME: VALUE". */
+static bool is_shown_as(const struct batch_header *header, const char *wanted)
+{
+	if (!str_has_prefix(str_of(wanted), header->key))
+		return false;
+	const char *rest = wanted + header->key.len;
+
+	return strncmp(rest, ": ", 2) == 0 && str_is(str_of_bytes(header->value), rest + 2);
+}
+
 static bool has_header(struct batch_record record, const char *wanted)
 {
 	struct str value = str_of(wanted), name = str_next_field(&value, '=');
 	struct batch_header header;
 
-	while (batch_header_next(&record, &header) == OK)
+	while (batch_header_next(&record, &header) == OK) {
+		if (is_shown_as(&header, wanted))
+			return true;
 		if (str_eq(header.key, name) && (value.len < 0 || str_eq(str_of_bytes(header.value), value)))
 			return true;
+	}
 	return false;
 }
 
@@ -238,7 +251,8 @@ static bool headers_contain(struct scan *scan, struct batch_record record, const
 	struct batch_header header;
 
 	while (batch_header_next(&record, &header) == OK)
-		if (has_bytes(bytes_of_str(header.key), text) || contains(scan, header.value, text))
+		if (has_bytes(bytes_of_str(header.key), text) || contains(scan, header.value, text) ||
+		    is_shown_as(&header, text))
 			return true;
 	return false;
 }

@@ -29,7 +29,7 @@ struct serde;
  *   bytesMax     of each key and value; more than 16 KiB only with limit 1
  *   key          only records with exactly this key
  *   contains     only records whose key, value or headers hold this text
- *   header       only records with this header: NAME or NAME=VALUE
+ *   header       only records with this header: NAME, NAME=VALUE or "NAME: VALUE"
  *   filter       only records that pass it (schema/filter.h); one that is not valid gives { failure }
  *   keySchema    a definition (schema/protocol.h) by which all keys are decoded; valueSchema likewise
  *   hideAborted  no records of aborted transactions

@@ -93,6 +93,32 @@ void health_list(const struct cluster *cluster, struct problem_list *ret)
 				.problems = node->health->list.v, .problems_n = node->health->list.n });
 }
 
+bool health_may_show(const struct control *control, const struct caller *caller, const char *cluster_arn,
+		     const char *subject, const char *name)
+{
+	if (strcmp(subject, "client") == 0)
+		return caller_may(control, caller,
+				  &(struct caller_request){ "kafka-cluster:DescribeCluster", .resource = cluster_arn });
+	if (strcmp(subject, "group") != 0)
+		return true;
+	const char *path = strstr(cluster_arn, ":cluster/");
+	json_t *arn = json_sprintf("%.*s:group/%s/%s", (int)(path - cluster_arn), cluster_arn,
+				   path + strlen(":cluster/"), name);
+	const struct caller_request request = { "kafka-cluster:DescribeGroup", .resource = json_string_value(arn) };
+	bool allowed = arn && caller_may(control, caller, &request);
+
+	json_decref(arn);
+	return allowed;
+}
+
+/* A broker does not know that its cluster is managed, and so advises what the control plane already does. */
+static const char *choose_advice(const listed_problem *problem)
+{
+	if (str_is(problem->code, "broker_down"))
+		return "The control plane heals it. The cluster's operations show the progress.";
+	return problem->advice.p;
+}
+
 static json_t *integer_or_null(int64_t value)
 {
 	return value < 0 ? json_null() : json_integer(value);
@@ -108,7 +134,7 @@ json_t *health_to_json(const struct problem_list *list)
 		json_array_append_new(details, json_pack("{s:s?, s:s?, s:s?, s:s?, s:o, s:o, s:o, s:s?, s:s?, s:s}",
 			"code", p->code.p, "severity", p->severity.p, "subject", p->subject.p, "name", p->name.p,
 			"number", integer_or_null(p->number), "reported_by", integer_or_null(p->reporter),
-			"since_ms", integer_or_null(p->since_ms), "message", p->message.p, "advice", p->advice.p,
+			"since_ms", integer_or_null(p->since_ms), "message", p->message.p, "advice", choose_advice(p),
 			"scope", problem_is_of_application(p) ? "application" : "cluster"));
 	}
 	return details;

@@ -7,6 +7,7 @@
 #define CONTROL_HEALTH_H
 
 #include "control/cluster.h"
+#include "control/security/caller.h"
 #include "wire/problem_list.h"
 
 /* The reconciler calls this in each pass. */
@@ -15,6 +16,9 @@ void health_update(struct cluster *cluster, bool has_operation);
 void health_forget_node(struct node *node);
 /* The caller releases *ret. */
 void health_list(const struct cluster *cluster, struct problem_list *ret);
+/* A problem of a group names the group and its lag, and one of a client names the client. Not every key may know them. */
+bool health_may_show(const struct control *control, const struct caller *caller, const char *cluster_arn,
+		     const char *subject, const char *name);
 /* A new array, as `details` of `moldau health`. */
 json_t *health_to_json(const struct problem_list *list);
 

@@ -83,13 +83,28 @@ static const listed_problem *find_present_problem(const struct problem_list *lis
 	return NULL;
 }
 
+static void drop_hidden_problems(const struct call *call, const struct cluster *cluster, struct problem_list *list)
+{
+	int32_t kept = 0;
+
+	for (int32_t i = 0; i < list->n; i++) {
+		const listed_problem *p = &list->v[i];
+
+		if (health_may_show(call->control, &call->caller, cluster->arn, p->subject.p ? p->subject.p : "",
+				    p->name.p ? p->name.p : ""))
+			list->v[kept++] = *p;
+	}
+	list->n = kept;
+}
+
 /* What the control plane itself has to say comes first. MSK's codes are in upper case. */
-static void add_problems(const struct cluster *cluster, json_t *out)
+static void add_problems(const struct call *call, const struct cluster *cluster, json_t *out)
 {
 	struct problem_list list;
 	char code[PROBLEM_NAME_BYTES] = "", others[32] = "";
 
 	health_list(cluster, &list);
+	drop_hidden_problems(call, cluster, &list);
 	if (list.n > 0)
 		json_object_set_new(out, "moldauProblems", health_to_json(&list));
 	const listed_problem *first = find_present_problem(&list);
@@ -170,7 +185,7 @@ static json_t *render_cluster(const struct call *call, const struct cluster *clu
 				"activeOperationArn", active ? format_operation_arn(active) : NULL);
 
 	add_backup(cluster, out);
-	add_problems(cluster, out);
+	add_problems(call, cluster, out);
 	if (!serverless_hides_size(call, cluster))
 		json_object_set_new(out, "moldauAutoScaling", scaling_describe(cluster));
 	json_object_set(out, "moldauRebalancingRules", cluster_get_balancing_rules(cluster));

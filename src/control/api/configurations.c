@@ -134,7 +134,8 @@ static json_t *add_revision(struct call *call, json_t *record)
 				     "serverProperties", record_text(call->input, "serverProperties"));
 
 	json_array_append_new(revisions, revision);
-	configuration_put_description(record, json_incref(revision_get_description(revision)));
+	if (record_get(call->input, "description") || !configuration_get_description(record))
+		configuration_put_description(record, json_incref(revision_get_description(revision)));
 	store_put(call->control->store, STORE_CONFIGURATIONS, configuration_get_id(record), record);
 	return render_revision(revision);
 }

@@ -65,7 +65,8 @@ static json_t *render_operation(const struct operation *op, bool v2)
 		json_object_set_new(out, "errorInfo",
 				    json_pack("{s:s, s:s}", "errorCode", operation_record_get_error_code(record),
 					      "errorString", operation_record_get_error_message(record)));
-	json_object_set_new(out, "moldau", json_pack("{s:O*, s:O*, s:O*, s:O*, s:O}",
+	json_object_set_new(out, "moldau", json_pack("{s:O*, s:O*, s:O*, s:O*, s:O*, s:O}",
+						     "restarts", operation_record_get_restarts(record),
 						     "node", operation_record_json_node(record),
 						     "rollback", operation_record_json_rollback(record),
 						     "cause", operation_record_get_cause(record),

@@ -5,6 +5,7 @@
 #include "control/region.h"
 #include "control/security/credentials.h"
 #include "control/store/record.h"
+#include "control/store/records.h"
 #include "control/security/secrets.h"
 
 #define BATCH_MAX 10			/* both are MSK's limits */
@@ -118,6 +119,24 @@ void handle_disassociate_secrets(struct call *call)
 	change_secrets(call, disassociate_secret);
 }
 
+/* Our extension: the user of each secret of the page, for those who may list the cluster's users anyway. */
+static void add_user_names(struct call *call)
+{
+	const struct caller_request request = { "kafka-cluster:DescribeCluster", .resource = call->cluster->arn };
+	const json_t *arns = record_get(call->output, "secretArnList");
+
+	if (json_array_size(arns) == 0 || !caller_may(call->control, &call->caller, &request))
+		return;
+	json_t *users = json_object();
+
+	for (size_t i = 0; i < json_array_size(arns); i++) {
+		const char *arn = json_string_value(json_array_get(arns, i));
+
+		json_object_set_new(users, arn, json_string(secret_get_user_name(secrets_find(call->control, arn))));
+	}
+	json_object_set_new(call->output, "moldau", json_pack("{s:o}", "users", users));
+}
+
 void handle_list_scram_secrets(struct call *call)
 {
 	const json_t *arns = cluster_get_scram_secrets(call->cluster);
@@ -126,4 +145,5 @@ void handle_list_scram_secrets(struct call *call)
 	for (size_t i = 0; i < json_array_size(arns); i++)
 		json_object_set(items, json_string_value(json_array_get(arns, i)), json_array_get(arns, i));
 	call_respond_with_page(call, "secretArnList", items);
+	add_user_names(call);
 }
