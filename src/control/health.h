@@ -16,7 +16,7 @@ void health_update(struct cluster *cluster, bool has_operation);
 void health_forget_node(struct node *node);
 /* The caller releases *ret. */
 void health_list(const struct cluster *cluster, struct problem_list *ret);
-/* A problem of a group names the group and its lag, and one of a client names the client. Not every key may know them. */
+/* A problem may name a group and its lag, or a client. Not every key may know them. */
 bool health_may_show(const struct control *control, const struct caller *caller, const char *cluster_arn,
 		     const char *subject, const char *name);
 /* A new array, as `details` of `moldau health`. */

@@ -78,7 +78,8 @@ struct letter_writer {
 
 static const struct letter_writer writers[] = {
 	{ share_headers, { LETTER_HEADER_PREFIX } },
-	{ spring_headers, { "kafka_dlt-", "kafka_original-", "kafka_exception-", "kafka_key-exception-", "retry_topic-" } },
+	{ spring_headers,
+	  { "kafka_dlt-", "kafka_original-", "kafka_exception-", "kafka_key-exception-", "retry_topic-" } },
 	{ connect_headers, { "__connect.errors." } },
 };
 

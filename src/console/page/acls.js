@@ -1,10 +1,12 @@
 // A cluster's access control lists. The numbers are those of Kafka's protocol.
 
+import { msk, url } from './api.js';
 import { field, input, openDialog, select } from './forms.js';
-import { call, send } from './kafka.js';
+import { call, loadBrokers, send } from './kafka.js';
 import { query } from './state.js';
-import { badge, button, empty, icon, loaded, matchesSearch, pagedTable, searchBox } from './ui.js';
+import { badge, button, empty, icon, loaded, matchesSearch, notice, pagedTable, searchBox } from './ui.js';
 
+const OPEN_SETTING = 'allow.everyone.if.no.acl.found';
 const ANY = 1;
 const ALLOW = 3;
 const CLUSTER = 4;
@@ -42,6 +44,33 @@ async function loadAcls(cluster) {
   if (response.error?.name === 'SECURITY_DISABLED') return null;
   if (response.error) throw new Error(response.error_message || response.error.text);
   return response.resources.flatMap(({ acls, ...resource }) => acls.map((acl) => ({ ...resource, ...acl })));
+}
+
+export const aclsQuery = (cluster) => query(['acls', cluster], () => loadAcls(cluster));
+
+/** Whether clients may use a resource that has no ACL. */
+async function loadIsOpen(cluster) {
+  const [{ broker_id: id }] = await loadBrokers(cluster);
+  const resources = [{ resource_name: String(id), configuration_keys: [OPEN_SETTING] }];
+  const response = await call(cluster, 'DescribeBrokerConfigs', { resources }, id);
+  return response.results[0].configs[0]?.value === 'true';
+}
+
+/** The table would otherwise look like all that a user may do. @param {Cluster} cluster */
+function opennessView(cluster) {
+  const { clusterName, clusterArn, provisioned } = cluster;
+  const where = clusterArn ? 'apply a configuration with ' : 'start the brokers with ';
+  const load = async () => {
+    if (!clusterArn) return loadIsOpen(clusterName);
+    return (await msk('GET', url`/v1/clusters/${clusterArn}`)).moldau.allowsWithoutAcl;
+  };
+  return (
+    query(['openness', clusterName, provisioned?.currentBrokerSoftwareInfo], load, 30000).data &&
+    notice('busy', [
+      m('strong', 'This cluster is open: every client may use each topic and group that has no ACL. '),
+      ['To close it, give all clients their ACLs, and then ', where, m('code', `${OPEN_SETTING}=false`), '.'],
+    ])
+  );
 }
 
 function openCreateDialog(cluster) {
@@ -195,7 +224,7 @@ function openRemoveDialog(cluster, acl) {
         m('bdi', resourceText(acl)),
         ' for ',
         m('bdi', acl.principal),
-        '.',
+        acl.host === '*' ? ', from all hosts.' : `, from the host ${acl.host}.`,
       ),
     submit: async () => {
       await call(cluster, 'DeleteAcls', {
@@ -216,13 +245,18 @@ function openRemoveDialog(cluster, acl) {
   });
 }
 
-export function aclsView(cluster) {
-  const result = query(['acls', cluster], () => loadAcls(cluster));
+const searchText = (acl) =>
+  [acl.principal, permissionText(acl), OPERATIONS[acl.operation], resourceText(acl), acl.host].join(' ');
+
+/** @param {Cluster} described */
+export function aclsView(described) {
+  const cluster = described.clusterName;
+  const result = aclsQuery(cluster);
   /** @type {Column<any>[]} */
   const columns = [
     {
       title: 'Principal',
-      cell: (acl) => m('.clipped.breakable', { title: acl.principal }, acl.principal),
+      cell: (acl) => m('.wrapped', acl.principal),
       sortBy: (acl) => acl.principal,
     },
     {
@@ -251,6 +285,7 @@ export function aclsView(cluster) {
           button([icon('plus'), 'Add ACL'], () => openCreateDialog(cluster)),
         ),
     ),
+    result.data && opennessView(described),
     loaded(result, (acls) => {
       if (!acls)
         return empty('lock', 'ACLs are off', 'These brokers have no authorizer, so every client may do everything.');
@@ -258,7 +293,7 @@ export function aclsView(cluster) {
         ? empty('lock', 'No ACLs', 'An ACL allows or denies a principal an operation.')
         : pagedTable(
             columns,
-            acls.filter((acl) => matchesSearch(`${acl.principal} ${resourceText(acl)}`)),
+            acls.filter((acl) => matchesSearch(searchText(acl))),
           );
     }),
   );

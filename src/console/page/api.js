@@ -1,10 +1,13 @@
 // Calls to the control plane, and the session. See console.h.
 
+import { inConsoleTerms } from './terms.js';
+
 const CSRF_ITEM = 'moldau-csrf';
+const DEADLINE_MS = 45000; // above the gateway's own timeouts
 
 /**
  * @typedef {{ accessKeyId: string, region: string, version: string, devBrokers?: string, onlyCluster?: string }} User
- * @type {{ known: boolean, user?: User }}
+ * @type {{ known: boolean, user?: User, hasExpired?: boolean }}
  */
 export const session = { known: false };
 
@@ -15,22 +18,48 @@ function resumeRequests() {
   if (sessionRequests.signal.aborted) sessionRequests = new AbortController();
 }
 
+/** The response and its text. `isUnanswered` marks the error of a request that may have been carried out. */
+async function exchange(path, options, sessionSignal) {
+  const deadline = new AbortController();
+  const abort = () => deadline.abort();
+  const timer = setTimeout(abort, DEADLINE_MS);
+  sessionSignal?.addEventListener('abort', abort);
+  try {
+    sessionSignal?.throwIfAborted();
+    const response = await fetch(`/console${path}`, { ...options, signal: deadline.signal });
+    return { response, text: await response.text() };
+  } catch {
+    sessionSignal?.throwIfAborted();
+    throw Object.assign(new Error('The control plane does not respond.'), { isUnanswered: true });
+  } finally {
+    clearTimeout(timer);
+    sessionSignal?.removeEventListener('abort', abort);
+  }
+}
+
+/** A proxy may respond with HTML. */
+function parseOutput(text) {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return {};
+  }
+}
+
 /** @returns {Promise<any>} */
 export async function request(method, path, input) {
   const headers = { 'Content-Type': 'application/json', 'X-Moldau-CSRF': localStorage.getItem(CSRF_ITEM) ?? '' };
   const signal = path === '/session' ? undefined : sessionRequests.signal;
-  const body = input && JSON.stringify(input);
-  const response = await fetch(`/console${path}`, { method, headers, body, signal }).catch(() => {
-    signal?.throwIfAborted();
-    throw new Error('The control plane does not respond.');
-  });
-  if (response.status === 401) session.user = undefined;
+  const { response, text } = await exchange(path, { method, headers, body: input && JSON.stringify(input) }, signal);
+  if (response.status === 401 && session.user) Object.assign(session, { user: undefined, hasExpired: true });
   if (response.status === 413) throw new Error('The console sends at most 256 KiB in one request.');
-  const output = await response.json().catch(() => ({}));
+  const output = parseOutput(text);
   signal?.throwIfAborted();
   if (response.ok && !output.failure) return output;
-  const error = new Error(output.failure ?? output.message ?? `HTTP ${response.status}`);
-  throw Object.assign(error, { noResponse: output.noResponse, unsupported: output.unsupported });
+  const error = new Error(inConsoleTerms(output.failure ?? output.message ?? `HTTP ${response.status}`));
+  const { noResponse, unsupported } = output;
+  const isUnanswered = noResponse || [502, 504].includes(response.status);
+  throw Object.assign(error, { noResponse, unsupported, isUnanswered });
 }
 
 export async function loadSession() {
@@ -42,7 +71,7 @@ export async function loadSession() {
 export async function signIn(credentials) {
   const { csrf, ...user } = await request('POST', '/session', credentials);
   localStorage.setItem(CSRF_ITEM, csrf);
-  session.user = user;
+  Object.assign(session, { user, hasExpired: false });
   resumeRequests();
 }
 

@@ -3,13 +3,14 @@
 import { msk, session, url } from './api.js';
 import { brokersView } from './brokers.js';
 import { latestSample } from './charts.js';
+import { clusterBadge } from './fleet.js';
 import { count, number, sum } from './format.js';
 import { openDialog } from './forms.js';
 import { loadBrokers } from './kafka.js';
 import { loadTiles, problemsQuery, replicationTile, topologyCard } from './overview.js';
-import { navigate, query } from './state.js';
+import { isOutdated, navigate, query } from './state.js';
 import { topicsQuery } from './topics.js';
-import { badge, button, card, copyable, stateBadge, tiles } from './ui.js';
+import { badge, button, card, copyable, tiles } from './ui.js';
 
 const openDetachDialog = ({ clusterName }) =>
   openDialog({
@@ -35,10 +36,16 @@ function connectionCard(cluster) {
   );
 }
 
+const brokersQuery = (name) => query(['brokers', name], () => loadBrokers(name));
+
 /** The verdict of `moldau health`, for a cluster that gives one. @param {Cluster} cluster */
-export function healthBadge({ clusterName, state }) {
-  const problems = problemsQuery(clusterName).data;
-  if (!problems) return latestSample(clusterName).sampled ? badge('Not responding', 'bad') : stateBadge(state);
+export function healthBadge(cluster) {
+  const { clusterName } = cluster;
+  const asked = problemsQuery(clusterName);
+  const problems = asked.data;
+  if (brokersQuery(clusterName).error && !problems) return badge('Not responding', 'bad');
+  if (!problems) return clusterBadge(cluster);
+  if (isOutdated(asked)) return badge('Unknown', 'idle');
   return problems.some(({ severity }) => severity !== 'warning') ? badge('Degraded', 'bad') : badge('Healthy', 'good');
 }
 
@@ -46,12 +53,12 @@ export function healthBadge({ clusterName, state }) {
 export function attachedView(cluster) {
   const sample = latestSample(cluster.clusterName);
   if (sample.sampled) return [loadTiles(cluster, sample), topologyCard(cluster, sample), connectionCard(cluster)];
-  const brokers = query(['brokers', cluster.clusterName], () => loadBrokers(cluster.clusterName));
+  const brokers = brokersQuery(cluster.clusterName);
   const all = topicsQuery(cluster.clusterName).data;
   const topics = all?.filter(({ internal }) => !internal);
   return [
     tiles([
-      ['Brokers', number(brokers.data?.length), 'serving'],
+      ['Brokers', number(isOutdated(brokers) ? undefined : brokers.data?.length), 'serving'],
       ['Topics', number(topics?.length), topics && count(sum(topics.map((topic) => topic.partitions)), 'partition')],
       replicationTile(all),
     ]),

@@ -2,9 +2,10 @@
 
 import { msk, mskList, url } from './api.js';
 import { clustersQuery } from './fleet.js';
-import { ago, bytes, count, duration, sum, timestamp } from './format.js';
-import { checkbox, confirmDeletion, field, input, numberInput, openDialog } from './forms.js';
+import { ago, bytes, count, duration, endOfSecond, sum, timestamp } from './format.js';
+import { checkbox, confirmDeletion, field, input, numberInput, openDialog, timeField } from './forms.js';
 import { navigate, query } from './state.js';
+import { inConsoleTerms } from './terms.js';
 import { button, card, facts, loaded, notice, relativeTime, stateBadge, table } from './ui.js';
 
 const DAY_MS = 86400000;
@@ -46,7 +47,7 @@ export const backupRequest = (values) => ({
 });
 
 function contentsView({ state, detail, contents }) {
-  if (state === 'FAILED') return notice('bad', detail);
+  if (state === 'FAILED') return notice('bad', inConsoleTerms(detail));
   if (!contents) return m('p.muted', detail || 'Reading the backup…');
   const topics = contents.topics.filter((topic) => topic.selected);
   const complete = contents.complete_ms ?? contents.time_ms;
@@ -61,11 +62,10 @@ function contentsView({ state, detail, contents }) {
       ['Groups', String(contents.groups)],
       ['Access', `${count(contents.acls, 'ACL')}, ${count(contents.users, 'user')}`],
     ]),
-    contents.differences.slice(0, DIFFERENCES_SHOWN).map(({ message }) => notice('busy', message)),
+    contents.differences.slice(0, DIFFERENCES_SHOWN).map(({ message }) => notice('busy', inConsoleTerms(message))),
     contents.differences.length > DIFFERENCES_SHOWN &&
       m('p.muted', `And ${count(contents.differences.length - DIFFERENCES_SHOWN, 'more difference')}.`),
-    contents.faults.length > 0 &&
-      notice('bad', `${faultSummary}: ${contents.faults[0].message}`),
+    contents.faults.length > 0 && notice('bad', `${faultSummary}: ${contents.faults[0].message}`),
   ];
 }
 
@@ -75,7 +75,7 @@ function contentsView({ state, detail, contents }) {
  */
 export function openRestoreDialog({ backupId, clusterName, clone = false }) {
   const values = { name: clusterName, at: '', withoutUsers: false, acceptLoss: false };
-  const atMs = () => new Date(values.at).getTime() || undefined;
+  const atMs = () => endOfSecond(values.at);
   const path = url`/moldau/v1/backups/${backupId}`;
   const reading = () =>
     query(
@@ -91,11 +91,7 @@ export function openRestoreDialog({ backupId, clusterName, clone = false }) {
     title: clone ? 'Clone from the backup' : 'Restore a cluster',
     action: clone ? 'Clone' : 'Restore',
     body: () => [
-      field(
-        'As it was at',
-        input(values, 'at', { type: 'datetime-local', step: 1 }),
-        'The last restore point before this time is taken. Leave it empty for the newest.',
-      ),
+      timeField('As it was at', values, 'at', {}, 'The last point up to this time is taken. Empty: the newest.'),
       loaded(reading(), contentsView),
       field(
         'Name of the new cluster',

@@ -9,6 +9,8 @@ import { badge, button, card, empty, link, loaded, relativeTime, table } from '.
 import { openRebalancingDialog } from './updates.js';
 
 const TONES = { OFF: 'idle', BALANCED: 'good', UNEVEN: 'bad' };
+const MEASURING = 'Rates need two measurements. While rebalancing is off, brokers are measured only for this page.';
+const NO_MOVES = 'Moves that even out the load are listed here. Those of scaling are in its operation, under Activity.';
 
 /** A figure, with a bar that compares it with the other brokers'. */
 function loadColumn(title, brokers, member, format) {
@@ -46,7 +48,7 @@ function describeMove({ leader, from, to, bytes: size }) {
 /** @type {Column<any>[]} */
 const MOVE_COLUMNS = [
   { title: 'Begun', cell: ({ time }) => relativeTime(time) },
-  { title: 'Partition', cell: ({ topic, partition }) => m('span.mono.breakable', `${topic}-${partition}`) },
+  { title: 'Partition', cell: ({ topic, partition }) => m('.mono.wrapped', `${topic}-${partition}`) },
   { title: 'Move', cell: describeMove },
   { title: 'Reason', cell: ({ reason }) => reason, wide: true },
 ];
@@ -94,12 +96,14 @@ function rulesCard(cluster, rules) {
 
 function render(cluster, { state, detail, rules, brokers, moves }) {
   const isOff = state === 'OFF';
+  const isMeasuring = brokers.length === 0 || brokers.some((broker) => broker.clientBytesPerSecond === null);
   return [
     card(
       'Load by broker',
       [
         m('.card-body', badge(sentence(state), TONES[state] ?? 'busy'), ' ', detail),
-        brokers.length > 0 && table(brokerColumns(cluster, brokers), brokers),
+        brokers.length > 0 && m('.dense', table(brokerColumns(cluster, brokers), brokers)),
+        isMeasuring && m('p.hint.card-note', MEASURING),
       ],
       !cluster.serverless &&
         button(`Turn rebalancing ${isOff ? 'on' : 'off'}`, () => openRebalancingDialog(cluster, isOff), {
@@ -112,7 +116,7 @@ function render(cluster, { state, detail, rules, brokers, moves }) {
       'Latest moves',
       moves.length > 0
         ? table(MOVE_COLUMNS, [...moves].reverse())
-        : empty('cluster', 'Nothing has moved', 'Each move is listed here with its reason.'),
+        : empty('cluster', 'Nothing has moved because of the load', NO_MOVES),
     ),
   ];
 }

@@ -74,7 +74,7 @@ export function brokersView(cluster) {
   const withLoad = (node) => ({ ...node, load: sample.brokers.find(({ id }) => id === node.brokerId) ?? {} });
   return card(
     'Brokers',
-    loaded(nodesQuery(cluster, 3000), (nodes) => {
+    loaded(nodesQuery(cluster), (nodes) => {
       const brokers = nodes.filter(({ brokerId }) => brokerId !== undefined).sort((a, b) => a.brokerId - b.brokerId);
       if (brokers.length === 0) return empty('cluster', 'No brokers', 'The cluster has no brokers at the moment.');
       return [m('.dense', pagedTable(columns, brokers.map(withLoad))), diskNote(cluster, sample)];
@@ -130,14 +130,16 @@ const TABS = [
   { name: 'settings', title: 'Settings', view: settingsView },
 ];
 
-export function brokerPage(cluster, crumbs, id, tabName) {
+/** @param {Cluster} described */
+export function brokerPage(described, crumbs, id, tabName) {
+  const cluster = described.clusterName;
+  const isMissing = nodesQuery(described).data?.every(({ brokerId }) => brokerId !== Number(id));
   const current = TABS.find(({ name }) => name === tabName) ?? TABS[0];
+  const tabRows = TABS.map(({ name, title }) => [name, title, brokerHref(cluster, id) + (name && `/${name}`)]);
   return [
     heading([...crumbs, [url`/clusters/${cluster}/brokers`, 'Brokers']], `Broker ${id}`),
-    tabs(
-      TABS.map(({ name, title }) => [name, title, brokerHref(cluster, id) + (name && `/${name}`)]),
-      current.name,
-    ),
-    current.view(cluster, id),
+    isMissing
+      ? m('.card', empty('search', 'No such broker', `The cluster does not list a broker ${id}.`))
+      : [tabs(tabRows, current.name), current.view(cluster, id)],
   ];
 }

@@ -57,15 +57,17 @@ function samplesQuery(cluster, ms, of = {}) {
       const since = known.at(-1)?.time ?? Date.now() - ms;
       const { samples, brokers, sampled } = await request('POST', '/samples', { cluster, since, ...of });
       const all = [...known, ...samples];
-      return { brokers, sampled, samples: all.filter(({ time }) => time >= all.at(-1).time - ms) };
+      const renewedAt = samples.length > 0 ? Date.now() : previous?.renewedAt;
+      return { brokers, sampled, renewedAt, samples: all.filter(({ time }) => time >= all.at(-1).time - ms) };
     },
     2500,
   );
 }
 
-/** The latest sample, with the values of each broker, and whether the cluster has metrics. */
+/** The latest sample unless it is old, with the values of each broker, and whether the cluster has metrics. */
 export function latestSample(cluster) {
   const { data } = samplesQuery(cluster, RECENT_MS);
+  if (data && Date.now() - data.renewedAt > RECENT_MS) return { brokers: [], sampled: data.sampled };
   return { ...data?.samples.at(-1), brokers: data?.brokers ?? [], sampled: data?.sampled };
 }
 

@@ -2,6 +2,7 @@
 
 import { url } from './api.js';
 import { brokerHref } from './brokers.js';
+import { clustersQuery } from './fleet.js';
 import { byteRate, compact, NONE, number } from './format.js';
 import { query } from './state.js';
 import { topicHref } from './topics.js';
@@ -18,6 +19,7 @@ import {
   sortRows,
   table,
   tiles,
+  withCode,
 } from './ui.js';
 
 const RELOAD_MS = 5000;
@@ -68,14 +70,20 @@ const RATE_COLUMNS = [
   rateColumn('Throttled/s', 'throttled', tenths, true),
 ];
 
+/** Without the option, the command would go to whichever broker the user's shell names. */
+function withCluster(cluster, command) {
+  const isManaged = clustersQuery().data?.some(({ clusterName, clusterArn }) => clusterName === cluster && clusterArn);
+  return isManaged ? `${command} --cluster ${cluster}` : command;
+}
+
 function findingView(cluster, { kind, summary, advice, command, topic, partition }) {
   const records = partition !== undefined && topicHref(cluster, topic) + url`?partition=${partition}`;
   return m(
     'li',
     { 'data-finding': kind },
     m('bdi', summary),
-    m('.subtitle', advice, records && [' ', link(records, 'Show its records')]),
-    command && copyable(command),
+    m('.subtitle', advice && withCode(advice), records && [' ', link(records, 'Show its records')]),
+    command && copyable(withCluster(cluster, command)),
   );
 }
 
@@ -165,7 +173,7 @@ function clientsCard(traffic) {
   return card(
     'Clients',
     active.length > 0
-      ? pagedTable(CLIENT_COLUMNS, byLoad(active.filter((client) => matchesSearch(words(client)))))
+      ? m('.dense', pagedTable(CLIENT_COLUMNS, byLoad(active.filter((client) => matchesSearch(words(client))))))
       : m('p.card-body.muted', 'No client is connected.'),
     [traffic.omitsClients && onlyBusiest(), searchBox('Search clients')],
   );

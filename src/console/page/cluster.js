@@ -9,7 +9,7 @@ import { brokerPage, brokersView } from './brokers.js';
 import { channelsView } from './channels.js';
 import { latestSample, metricsView } from './charts.js';
 import { trafficFindingsView, trafficView } from './clients.js';
-import { clusterHref, clustersQuery } from './fleet.js';
+import { clusterBadge, clusterHref, clustersQuery } from './fleet.js';
 import { groupHref, groupPage, groupsView } from './groups.js';
 import { mirrorsView } from './mirrors.js';
 import { hasBrokers, overviewView, problemsQuery } from './overview.js';
@@ -17,10 +17,10 @@ import { quotasView } from './quotas.js';
 import { schemaPage, schemasView } from './schemas.js';
 import { settingsView } from './settings.js';
 import { parameter } from './state.js';
-import { progressView, timelineView } from './timeline.js';
+import { healingsView, progressView, timelineView } from './timeline.js';
 import { topicPage, topicsView } from './topics.js';
 import { transactionsView } from './transactions.js';
-import { card, empty, heading, link, loaded, notice, stateBadge, subtabs, tabs } from './ui.js';
+import { card, empty, heading, link, loaded, notice, subtabs, tabs, withCode } from './ui.js';
 import { usersView } from './users.js';
 
 const activityView = (cluster) =>
@@ -28,7 +28,7 @@ const activityView = (cluster) =>
 
 const named = (view) => (cluster) => view(cluster.clusterName);
 const summaryView = (cluster) => (cluster.attached ? attachedView : overviewView)(cluster);
-const accessView = (cluster) => [usersView(cluster), aclsView(cluster.clusterName)];
+const accessView = (cluster) => [usersView(cluster), aclsView(cluster)];
 
 /**
  * The first row of tabs has the groups, and the second row the views of the current group. A view's URL contains only
@@ -142,9 +142,9 @@ function problemsView(cluster) {
     m(
       'li',
       { key: `${index} ${code} ${name}`, 'data-problem': code },
-      message,
+      withCode(message),
       subjectLink(subject, name),
-      m('.subtitle', `${advice} (${code})`),
+      m('.subtitle', withCode(advice), ` (${code})`),
     );
   const group = (tone, own) => own.length > 0 && notice(tone, m('ul.problems', own.map(entry)));
   return [
@@ -169,18 +169,19 @@ function render(cluster, [section = '', name, topicTab]) {
   if (section === 'topics' && name) return topicPage(cluster.clusterName, crumbs, name, topicTab, isSampled);
   if (section === 'group') return groupPage(cluster.clusterName, crumbs, parameter('id'), isSampled);
   if (section === 'schema') return schemaPage(cluster.clusterName, crumbs);
-  if (section === 'brokers' && /^\d+$/.test(name)) return brokerPage(cluster.clusterName, crumbs, name, topicTab);
+  if (section === 'brokers' && /^\d+$/.test(name)) return brokerPage(cluster, crumbs, name, topicTab);
   const groups = offeredGroups(cluster, isSampled);
   const group = groups.find(({ views }) => views.some((view) => view.name === section));
   const current = group?.views.find((view) => view.name === section);
   if (!current) return notFoundPage('page');
   return [
-    heading(above, cluster.title, cluster.attached ? healthBadge(cluster) : stateBadge(cluster.state)),
+    heading(above, cluster.title, cluster.attached ? healthBadge(cluster) : clusterBadge(cluster)),
     navigationView(cluster, groups, group, section),
     problemsView(cluster),
     section === '' && hasBrokers(cluster) && trafficFindingsView(cluster.clusterName),
     cluster.moldauWarning && notice('bad', cluster.moldauWarning),
     cluster.activeOperationArn && cluster.state !== 'DELETING' && progressView(cluster),
+    cluster.clusterArn && ['', 'brokers'].includes(section) && healingsView(cluster),
     current.data && !hasBrokers(cluster)
       ? m('.card', empty('cluster', 'No brokers are serving', 'This view is available while the cluster is active.'))
       : current.view(cluster),

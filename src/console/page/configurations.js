@@ -22,6 +22,7 @@ import {
 } from './ui.js';
 
 const EXAMPLE = 'auto.create.topics.enable=false\nlog.retention.hours=168\nnum.partitions=6\n';
+const DEFAULTS = { name: 'default-settings', text: '# No settings, so all defaults apply.\n' };
 
 export const configurationsQuery = () =>
   query(['configurations'], () => mskList('/v1/configurations', 'configurations'));
@@ -32,35 +33,57 @@ const decode = (base64) => new TextDecoder().decode(Uint8Array.from(atob(base64)
 const softwareOf = (cluster) => cluster.provisioned?.currentBrokerSoftwareInfo ?? {};
 const usersOf = (arn) => (clustersQuery().data ?? []).filter((cluster) => softwareOf(cluster).configurationArn === arn);
 
+const loadText = async (arn, revision) =>
+  decode((await msk('GET', url`/v1/configurations/${arn}/revisions/${revision}`)).serverProperties);
+
 /** The text of a revision; without an ARN, the empty one. */
 export const textQuery = (arn, revision) =>
-  query(
-    ['revision', arn, revision],
-    async () =>
-      arn ? decode((await msk('GET', url`/v1/configurations/${arn}/revisions/${revision}`)).serverProperties) : '',
-    Infinity,
-  );
+  query(['revision', arn, revision], async () => (arn ? loadText(arn, revision) : ''), Infinity);
 
-/** The order of settings means nothing, so lines are compared as sets. A removed line comes before its replacement. */
+/** The API cannot take a cluster's configuration away. So this finds or creates a revision without settings. */
+export async function findEmptyRevision() {
+  const found = (await mskList('/v1/configurations', 'configurations')).find(({ name }) => name === DEFAULTS.name);
+  const revision = found?.latestRevision.revision;
+  if (found && parseSettings(await loadText(found.arn, revision)).size === 0) return { arn: found.arn, revision };
+  const serverProperties = encode(DEFAULTS.text);
+  const { arn, latestRevision } = await (found
+    ? msk('PUT', url`/v1/configurations/${found.arn}`, { serverProperties })
+    : msk('POST', '/v1/configurations', { name: DEFAULTS.name, serverProperties }));
+  return { arn, revision: latestRevision.revision };
+}
+
+/** The lines of a properties file, with continued ones joined. A comment has no `name`. */
+function parseLines(text) {
+  const lines = text.match(/^[ \t]*[#!].*|(?:\\\r?\n|\\.|.)+/gm) ?? [];
+  return lines
+    .map((line) => line.replace(/\\\r?\n[ \t]*/g, '').trim())
+    .filter(Boolean)
+    .map((line) => {
+      const [, name, value] = /^([^#!=:\s][^=:\s]*)\s*[=:]?\s*(.*)/.exec(line) ?? [];
+      return { line, name, value };
+    });
+}
+
+/** The lines that take effect, by name: of several for one setting, the last. */
+const effectiveLines = (lines) => new Map(lines.filter(({ name }) => name).map((entry) => [entry.name, entry]));
+
+export const parseSettings = (text) =>
+  new Map([...effectiveLines(parseLines(text))].map(([name, { value }]) => [name, value]));
+
+/** The removed settings, and then the new text in its own order. Only the values that take effect are compared. */
 export function diffView(before, after) {
-  const [old, now] = [before, after].map(
-    (text) =>
-      new Set(
-        text
-          .split('\n')
-          .map((line) => line.trim())
-          .filter(Boolean),
-      ),
-  );
-  const nameOf = (line) => line.split(/[=:\s]/)[0];
-  const lines = [...new Set([...old, ...now])].sort((a, b) => nameOf(a).localeCompare(nameOf(b)));
-  if (lines.length === 0) return m('p.muted', 'No settings.');
-  return m(
-    'pre.diff',
-    lines.map((line) =>
-      !now.has(line) ? m('del.bad', `− ${line}`) : !old.has(line) ? m('ins.good', `+ ${line}`) : m('span', `  ${line}`),
-    ),
-  );
+  const lines = parseLines(after);
+  const [old, now] = [effectiveLines(parseLines(before)), effectiveLines(lines)];
+  if (old.size + lines.length === 0) return m('p.muted', 'No settings.');
+  const removal = ({ line }) => m('del.bad', `− ${line}`);
+  const lineView = (entry) => {
+    const { line, name, value } = entry;
+    if (!name) return m('span.remark', `  ${line}`);
+    if (now.get(name) !== entry) return m('span.remark', `  ${line}  (overridden below)`);
+    if (old.get(name)?.value === value) return m('span', `  ${line}`);
+    return [old.has(name) && removal(old.get(name)), m('ins.good', `+ ${line}`)];
+  };
+  return m('pre.diff', [...old.values()].filter(({ name }) => !now.has(name)).map(removal), lines.map(lineView));
 }
 
 const editor = (values) => [
@@ -103,7 +126,7 @@ function openRevisionDialog(configuration, text) {
     ready: () => values.text !== text,
     submit: async () => {
       const { latestRevision } = await msk('PUT', url`/v1/configurations/${configuration.arn}`, {
-        description: values.description,
+        description: values.description || undefined,
         serverProperties: encode(values.text),
       });
       setParameters({ revision: '', base: '' });
@@ -171,8 +194,7 @@ function revisionsCard({ arn, latestRevision }, shown) {
     button(`Revision ${revision}`, () => setParameters({ revision, base: '' }), {
       class: revision === shown ? 'small primary' : 'small',
     });
-  const users = (revision) =>
-    usersOf(arn).filter((cluster) => softwareOf(cluster).configurationRevision === revision);
+  const users = (revision) => usersOf(arn).filter((cluster) => softwareOf(cluster).configurationRevision === revision);
   return card(
     'Revisions',
     loaded(revisions, (all) =>

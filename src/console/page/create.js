@@ -61,14 +61,22 @@ function buildRequest(values) {
   };
 }
 
-/** The same request for the AWS CLI, whose names begin with a capital. */
+const quote = (word) => `'${word.replaceAll("'", "'\\''")}'`;
+
+/** The same request for the AWS CLI, whose names begin with a capital. That API has no member for backups. */
 function cliCommand(values) {
   const json = JSON.stringify(buildRequest(values), null, 1).replace(
     /^( +")(.)(\w*":)/gm,
     (_, start, first, rest) => start + first.toUpperCase() + rest,
   );
-  const quoted = `'${json.replaceAll("'", "'\\''")}'`;
-  return `aws kafka create-cluster --endpoint-url ${location.origin} --cli-input-json ${quoted}`;
+  const tagLines = values.tags.split('\n').filter((line) => line.indexOf('=') > 0);
+  const tags = quote(JSON.stringify(Object.fromEntries(parsePairs(tagLines.join('\n')))));
+  const options = `--endpoint-url ${location.origin}${tagLines.length > 0 ? ` --tags ${tags}` : ''}`;
+  const create = `aws kafka create-cluster ${options} --cli-input-json ${quote(json)}`;
+  if (!values.backup) return create;
+  const { intervalMs, retentionMs } = backupRequest(values);
+  const backup = `moldau clusters set-backup ${quote(values.name)} ${intervalMs}ms --backup-retention ${retentionMs}ms`;
+  return `${create}\n# When the cluster is active:\n${backup}`;
 }
 
 function summaryCard(values, status) {
@@ -103,8 +111,11 @@ function summaryCard(values, status) {
   );
 }
 
+/** What the form has, until the cluster is created. It outlasts a visit to another page. */
+let draft;
+
 export function createPage() {
-  const values = local('create', () => ({
+  const values = (draft ??= {
     name: '',
     version: '',
     zones: 'zone-a, zone-b, zone-c',
@@ -117,7 +128,7 @@ export function createPage() {
     tags: '',
     ...backupValues(),
     ...securityValues({}),
-  }));
+  });
   const status = local('status', () => ({ busy: false, error: '' }));
   const versions = versionsQuery().data ?? [];
   const configurations = (configurationsQuery().data ?? []).map(({ arn, name, latestRevision }) => [
@@ -131,6 +142,7 @@ export function createPage() {
     const moldauDenyByDefault = authenticates(values) || undefined;
     const request = { ...buildRequest(values), tags, moldauBackup, moldauDenyByDefault };
     const created = await msk('POST', '/v1/clusters', request);
+    draft = undefined;
     clustersQuery().data = undefined;
     navigate(url`/clusters/${created.clusterName}`);
   });

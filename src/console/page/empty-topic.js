@@ -12,6 +12,7 @@ import {
   listStableOffsets,
   loadPartitions,
   loadTopic,
+  loadTopicId,
   partitionKey,
   repeatable,
   retrying,
@@ -78,17 +79,6 @@ async function deleteAtLeader(cluster, leader, partitions, pending) {
   if (error) throw error.retriable ? transient(error.text) : new Error(error.text);
 }
 
-/** Undefined if the brokers are too old to have topic ids. */
-async function loadTopicId(cluster, topic) {
-  try {
-    const { topics } = await send(cluster, 'TopicIds', { topics: [{ name: topic }] });
-    return topics[0]?.topic_id;
-  } catch (error) {
-    if (error.unsupported) return undefined;
-    throw error;
-  }
-}
-
 /**
  * One attempt for all pending partitions, at their present leaders. It ends only when every leader's call has.
  *
@@ -150,7 +140,7 @@ async function emptyTopic(cluster, topic, known, skipsRestorePoint) {
   const point = pointMs > 0 ? ` The restore point of ${timestamp(pointMs)} has its records.` : '';
   if (held.length === 0) return `Emptied the topic ${topic}.${point}`;
   throw new Error(
-    `Deleted ${count(countDeleted(plan), 'record')}, but the topic is not empty: a transaction is open in ` +
+    'Deleted the older records, but the topic is not empty: a transaction is open in ' +
       `${namePartitions(held)}. Empty the topic again when the transaction has ended.`,
   );
 }
@@ -163,7 +153,7 @@ function planView(cluster, topic, plan, known, values) {
     m(
       'p',
       ['This deletes the records of ', m('strong', topic), ` in ${count(plan.length, 'partition')}: `],
-      `about ${count(countDeleted(plan), 'record')} at the moment, tiered ones included. `,
+      `up to ${count(countDeleted(plan), 'record')} at the moment, tiered ones included. `,
       'Only a backup can bring them back.',
     ),
     m(
@@ -176,8 +166,7 @@ function planView(cluster, topic, plan, known, values) {
         `A transaction is open in ${namePartitions(held)}. Its records, and those after them, will stay. `,
         m('a', { href: url`/clusters/${cluster}/transactions`, target: '_blank' }, 'Show the transactions'),
       ]),
-    backupOf(cluster) !== null &&
-      checkbox(values, 'skipsRestorePoint', 'Do not wait for a restore point', SKIP_HINT),
+    backupOf(cluster) !== null && checkbox(values, 'skipsRestorePoint', 'Do not wait for a restore point', SKIP_HINT),
     confirmationField(values, topic),
   ];
 }

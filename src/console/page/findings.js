@@ -1,13 +1,13 @@
 // What the coordinator has found out about a group: its findings, the status of each partition, and its rebalances.
 
 import { url } from './api.js';
-import { count, duration, NONE, number, sentence } from './format.js';
-import { field, numberInput, openDialog } from './forms.js';
+import { count, duration, fromMilliseconds, NONE, number, sentence, toMilliseconds } from './format.js';
+import { field, input, openDialog } from './forms.js';
 import { call, commitOffsets, groupBy, partitionKey, send } from './kafka.js';
 import { loadRecord } from './reader.js';
 import { preview } from './records.js';
 import { query } from './state.js';
-import { badge, button, card, facts, link, loaded, notice, relativeTime, table } from './ui.js';
+import { badge, button, card, facts, link, loaded, notice, relativeTime, table, withCode } from './ui.js';
 
 const PREVIEW_BYTES = 512;
 const GROUP_LIMIT = 'delay.warning.ms';
@@ -57,7 +57,8 @@ const orUnknown = (ms) => (ms >= 0 ? ms : undefined);
 
 /** For the table of a group's partitions. @returns {Column<any>[]} */
 export function statusColumns(health) {
-  const statusOf = (p) => health.statuses.get(partitionKey(p)) ?? { status: 'unknown' };
+  // For an offset beyond the end, the coordinator finds no lag, and so takes the group to keep up.
+  const statusOf = (p) => (!(p.committed > p.end) && health.statuses.get(partitionKey(p))) || { status: 'unknown' };
   const statusView = ({ status }) =>
     status === 'unknown' ? NONE : badge(sentence(status), STATUS_TONES[status] ?? 'idle');
   return [
@@ -66,10 +67,18 @@ export function statusColumns(health) {
       cell: (p) => duration(orUnknown(statusOf(p).lag_ms)),
       sortBy: (p) => statusOf(p).lag_ms ?? -1,
       numeric: true,
+      optional: true,
     },
     { title: 'Catch-up', cell: (p) => duration(orUnknown(statusOf(p).catch_up_ms)), numeric: true, optional: true },
     { title: 'Status', cell: (p) => statusView(statusOf(p)), sortBy: (p) => statusOf(p).status },
   ];
+}
+
+/** Why the console cannot set the group's offsets now, or undefined. */
+export function findCommitObstacle(group) {
+  if (!group) return 'The group does not exist any more.';
+  if (group.members.length === 0) return undefined;
+  return `Stop the group's consumers first. It still has ${count(group.members.length, 'member')}.`;
 }
 
 /** `currentGroup` gives the group as it is now, because its consumers are stopped while the dialog is open. */
@@ -78,11 +87,8 @@ function openSkipDialog(cluster, currentGroup, { topic, partition, record_offset
   const record = () => query(['skipped record', cluster, topic, partition, offset], load, Infinity);
   const committed = () =>
     currentGroup()?.partitions.find((p) => p.topic === topic && p.partition === partition)?.committed;
-  const obstacle = () => {
-    const members = currentGroup()?.members.length;
-    if (!(committed() <= offset)) return 'The group is no longer at this record.';
-    return members > 0 && `Stop the group's consumers first. It still has ${count(members, 'member')}.`;
-  };
+  const obstacle = () =>
+    committed() <= offset ? findCommitObstacle(currentGroup()) : 'The group is no longer at this record.';
   openDialog({
     title: 'Skip this record',
     action: 'Skip record',
@@ -99,9 +105,8 @@ function openSkipDialog(cluster, currentGroup, { topic, partition, record_offset
         ['Offset now', number(committed())],
         ['Offset after', m('strong', number(offset + 1))],
       ]),
-      obstacle() && notice('busy', obstacle()),
     ],
-    ready: () => !obstacle(),
+    obstacle,
     submit: async () => {
       await commitOffsets(cluster, currentGroup(), [{ topic, partition, target: offset + 1 }]);
       return `Skipped offset ${offset} of partition ${partition}.`;
@@ -124,26 +129,31 @@ function explainLimit(ms) {
   return ms < 0 ? 'No delay is a warning.' : 'The default rules apply.';
 }
 
-/** `name` is that of a group, or with `isOfTopic` of a topic. */
-export function openLimitDialog(cluster, name, suggestedMs = 7200000, isOfTopic = false) {
+/** `name` is that of a group, or with `isOfTopic` of a topic. Without a suggestion, the field has the present limit. */
+export function openLimitDialog(cluster, name, suggestedMs, isOfTopic = false) {
   const setting = isOfTopic ? 'transaction.warning.ms' : GROUP_LIMIT;
   const resources = [{ resource_name: name, configuration_keys: [setting] }];
   const load = () => call(cluster, isOfTopic ? 'DescribeConfigs' : 'DescribeGroupConfigs', { resources });
   const subject = isOfTopic ? `a transaction may stay open in ${name}` : 'a record may wait for this group';
-  const values = { limit: String(suggestedMs) };
+  const values = { limit: suggestedMs && fromMilliseconds(suggestedMs) };
+  const limitMs = () => (values.limit?.trim() ? Number(toMilliseconds(values.limit)) : NaN);
+  const presentView = ({ results }) => {
+    const ms = Number(results[0].configs[0]?.value ?? 0);
+    values.limit ??= fromMilliseconds(ms);
+    return facts([['Now', explainLimit(ms)]]);
+  };
   openDialog({
     title: 'Limit for warnings',
     action: 'Save',
     body: () => [
-      m('p', `Choose how long ${subject} before that is a warning. 0 removes the limit.`),
-      loaded(query(['limit', cluster, setting, name], load), ({ results }) =>
-        facts([['Now', explainLimit(Number(results[0].configs[0]?.value))]]),
-      ),
-      field(setting, numberInput(values, 'limit', { min: isOfTopic ? 0 : -1 }), explainLimit(Number(values.limit))),
+      m('p', `Choose how long ${subject} before that is a warning, as in 90 min or 2 h. 0 removes the limit.`),
+      loaded(query(['limit', cluster, setting, name], load), presentView),
+      field(setting, input(values, 'limit', { required: true }), !Number.isNaN(limitMs()) && explainLimit(limitMs())),
     ],
+    ready: () => Number.isSafeInteger(limitMs()),
     submit: async () => {
-      const operation = Number(values.limit) === 0 ? OPERATION_DELETE : OPERATION_SET;
-      const configs = [{ name: setting, config_operation: operation, value: values.limit }];
+      const operation = limitMs() === 0 ? OPERATION_DELETE : OPERATION_SET;
+      const configs = [{ name: setting, config_operation: operation, value: String(limitMs()) }];
       await call(cluster, isOfTopic ? 'IncrementalAlterConfigs' : 'SetGroupLimit', {
         resources: [{ resource_name: name, configs }],
       });
@@ -169,7 +179,7 @@ export const findingsView = (cluster, health, currentGroup) =>
           finding.message,
           finding.transactional_ids.map((id) => [' Its transactional id is ', m('bdi', id), '.']),
         ),
-        m('.subtitle', finding.advice),
+        m('.subtitle', withCode(finding.advice)),
         finding.record_offset >= 0 && recordActions(cluster, currentGroup, finding),
         finding.limit_ms > 0 && limitAction(cluster, currentGroup, finding),
       ),

@@ -4,8 +4,10 @@ import { mskList, session, url } from './api.js';
 import { deletedClustersCard } from './backups.js';
 import { latestSample } from './charts.js';
 import { byteRate, bytes, NONE } from './format.js';
-import { query } from './state.js';
+import { loadBrokers } from './kafka.js';
+import { isOutdated, local, query } from './state.js';
 import {
+  badge,
   empty,
   heading,
   icon,
@@ -37,6 +39,8 @@ async function loadClusters() {
 }
 
 export const clustersQuery = () => query(['clusters'], loadClusters, 1000);
+/** The last state that is known would look like the present one. */
+export const clusterBadge = ({ state }) => stateBadge(isOutdated(clustersQuery()) ? 'UNKNOWN' : state);
 export const clusterHref = (cluster) => url`/clusters/${cluster.clusterName}`;
 export const brokerCount = (cluster) =>
   cluster.attached
@@ -53,6 +57,28 @@ function describe({ provisioned, attached, serverless }) {
   return `${instanceType} · ${clientSubnets.length} zones · Kafka ${kafkaVersion}`;
 }
 
+/** The attached clusters that do not respond. They are asked in turn, so that many of those cannot hold up the page. */
+function silentClusters() {
+  const silent = local('silent clusters', () => new Set());
+  const askAll = async () => {
+    for (const { clusterName } of (clustersQuery().data ?? []).filter(({ attached }) => attached)) {
+      await loadBrokers(clusterName).then(
+        () => silent.delete(clusterName),
+        (error) => error.noResponse && silent.add(clusterName),
+      );
+      m.redraw();
+    }
+  };
+  query(['silent clusters'], askAll, 10000);
+  return silent;
+}
+
+/** @param {Cluster} cluster */
+function stateView(cluster) {
+  if (cluster.attached && silentClusters().has(cluster.clusterName)) return badge('Not responding', 'bad');
+  return [clusterBadge(cluster), cluster.stateInfo && m('.subtitle.wrapped', cluster.stateInfo.message)];
+}
+
 /** @type {Column<Cluster>[]} */
 const COLUMNS = [
   {
@@ -61,11 +87,7 @@ const COLUMNS = [
     sortBy: (c) => c.title,
     wide: true,
   },
-  {
-    title: 'State',
-    cell: (c) => [stateBadge(c.state), c.stateInfo && m('.subtitle', c.stateInfo.message)],
-    sortBy: (c) => c.state,
-  },
+  { title: 'State', cell: stateView, sortBy: (c) => c.state },
   { title: 'Brokers', cell: (c) => brokerCount(c) ?? NONE, sortBy: (c) => brokerCount(c) ?? 0, numeric: true },
   { title: 'Produced', cell: (c) => byteRate(latestSample(c.clusterName).bytesIn), numeric: true, optional: true },
   { title: 'Consumed', cell: (c) => byteRate(latestSample(c.clusterName).bytesOut), numeric: true, optional: true },
@@ -81,6 +103,7 @@ const COLUMNS = [
 
 export function fleetPage() {
   const searchText = (c) => [c.title, ...Object.entries(c.tags ?? {}).map((tag) => tag.join('='))].join(' ');
+  const isSought = (cluster) => matchesSearch(searchText(cluster));
   return [
     heading([], 'Clusters', null, link('/create', [icon('plus'), 'Create cluster'], { class: 'button primary' })),
     m(
@@ -88,10 +111,7 @@ export function fleetPage() {
       loaded(clustersQuery(), (clusters) => [
         clusters.length > 0 && [
           m('.toolbar', searchBox('Search by name or tag')),
-          pagedTable(
-            COLUMNS,
-            clusters.filter((cluster) => matchesSearch(searchText(cluster))),
-          ),
+          m('.dense', pagedTable(COLUMNS, clusters.filter(isSought))),
         ],
         !clusters.some(({ clusterArn, attached }) => clusterArn || attached) &&
           empty(

@@ -31,6 +31,26 @@ export const duration = orNone((ms) => {
   return `${rounded(ms / size)} ${unit}`;
 });
 
+const UNIT_MS = { ms: 1, s: 1000, m: 60000, min: 60000, h: 3600000, d: 86400000, w: 604800000 };
+
+/** The milliseconds of "3d" or "1.5 h", as text. Anything else, such as a plain number, is returned as it is. */
+export function toMilliseconds(text) {
+  const [, amount, unit] = /^\s*(\d+(?:\.\d+)?)\s*(ms|s|min|m|h|d|w)\s*$/i.exec(text) ?? [];
+  return unit ? String(Math.round(Number(amount) * UNIT_MS[unit.toLowerCase()])) : text;
+}
+
+/** The text that toMilliseconds() turns back into exactly `ms`. */
+export function fromMilliseconds(ms) {
+  const unit = ['d', 'h', 'min', 's'].find((name) => ms > 0 && ms % UNIT_MS[name] === 0);
+  return unit ? `${ms / UNIT_MS[unit]} ${unit}` : String(ms);
+}
+
+/** That of all times on the page. */
+export const timeZone = () => Intl.DateTimeFormat().resolvedOptions().timeZone;
+
+/** A point in time is shown without its milliseconds, so a typed second means all of it. Undefined if none is typed. */
+export const endOfSecond = (typed) => new Date(typed).getTime() + 999 || undefined;
+
 export function clock(time) {
   const date = new Date(time);
   return `${pad(date.getHours())}:${pad(date.getMinutes())}:${pad(date.getSeconds())}`;

@@ -1,7 +1,10 @@
 // Form controls that are bound to a member of an object, and the modal dialog.
 
+import { timeZone } from './format.js';
 import { refresh } from './state.js';
-import { button, notice, toast } from './ui.js';
+import { button, notice, outdatedView, toast } from './ui.js';
+
+const MAY_BE_DONE = ' The change may have been made all the same.';
 
 export const field = (title, control, hint) =>
   m('label.field', m('span.field-title', title), control, hint && m('span.hint', hint));
@@ -22,11 +25,14 @@ export const numberInput = (values, name, attributes = {}) =>
 export const textarea = (values, name, attributes = {}) =>
   m('textarea', { spellcheck: false, rows: 3, ...bind(values, name), ...attributes });
 
-/** An option is a value, or [value, title]. */
+export const timeField = (title, values, name, attributes = {}, hint = '') =>
+  field(title, input(values, name, { type: 'datetime-local', step: 1, ...attributes }), `In ${timeZone()}. ${hint}`);
+
+/** An option is a value, or [value, title]. A redraw between the events input and change would undo the choice. */
 export const select = (values, name, options, attributes = {}) =>
   m(
     'select',
-    { ...bind(values, name), ...attributes },
+    { ...bind(values, name), oninput: undefined, ...attributes },
     options.map((option) => {
       const [value, title] = Array.isArray(option) ? option : [option, option];
       return m('option', { value }, title);
@@ -53,18 +59,18 @@ export const checkbox = (values, name, title, hint, changed) =>
 export const submitter = (status, submit) => async (event) => {
   event.preventDefault();
   if (status.busy) return;
-  Object.assign(status, { busy: true, error: '' });
+  Object.assign(status, { busy: true, error: '', mayDuplicate: false, repeats: false });
   try {
     await submit();
-    refresh();
   } catch (error) {
-    status.error = error.message;
+    Object.assign(status, { error: error.message, isUnanswered: error.isUnanswered, mayDuplicate: error.mayDuplicate });
   }
   status.busy = false;
+  refresh();
   m.redraw();
 };
 
-/** @type {(DialogOptions & { busy?: boolean, error?: string }) | undefined} */
+/** @type {(DialogOptions & { busy?: boolean }) | undefined} */
 let current;
 
 /** @param {DialogOptions} options */
@@ -72,20 +78,44 @@ export function openDialog(options) {
   current = { ...options };
 }
 
+// A request that was sent cannot be called back. So its dialog stays until the outcome is known, and then shows it.
 addEventListener('popstate', () => {
-  current = undefined;
+  if (!current?.busy) current = undefined;
 });
+addEventListener('keydown', (event) => {
+  if (event.key === 'Escape' && current?.busy) event.preventDefault();
+});
+
+/** It does not scroll with the dialog's body, so it is seen whenever the button is. */
+const refusalView = (dialog, obstacle) =>
+  m(
+    '.refusals',
+    outdatedView(),
+    obstacle && notice('busy', obstacle),
+    dialog.error && m('.refusal', notice('bad', [dialog.error, dialog.isUnanswered && MAY_BE_DONE])),
+    dialog.mayDuplicate && checkbox(dialog, 'repeats', 'Write it again, at the risk of a duplicate'),
+  );
+
+function isReady(dialog, obstacle) {
+  if (dialog.busy || obstacle) return false;
+  if (dialog.mayDuplicate && !dialog.repeats) return false;
+  return dialog.ready?.() !== false;
+}
 
 export function dialogView() {
   const dialog = current;
   if (!dialog) return null;
   const onsubmit = submitter(dialog, async () => {
     toast(await dialog.submit());
+    dialog.busy = false;
     if (current === dialog) document.querySelector('dialog')?.close();
   });
-  const onclose = () => {
-    current = undefined;
+  const onclose = ({ target }) => {
+    if (dialog.busy) target.showModal();
+    else current = undefined;
   };
+  const obstacle = !dialog.busy && dialog.obstacle?.();
+  const close = (event) => event.target.closest('dialog').close();
   return m(
     'dialog',
     { 'aria-label': dialog.title, oncreate: ({ dom }) => dom.showModal(), onclose },
@@ -93,17 +123,14 @@ export function dialogView() {
       'form',
       { onsubmit },
       m('h2', dialog.title),
-      m('.stack', dialog.body(), dialog.error && notice('bad', dialog.error)),
+      m('.stack', dialog.body()),
+      refusalView(dialog, obstacle),
       m(
         'footer.actions',
-        button('Cancel', (event) => event.target.closest('dialog').close()),
+        button(dialog.dismiss ?? 'Cancel', close, { disabled: dialog.busy }),
         m(
           'button.button',
-          {
-            type: 'submit',
-            class: dialog.danger ? 'danger-solid' : 'primary',
-            disabled: dialog.busy || dialog.ready?.() === false,
-          },
+          { type: 'submit', class: dialog.danger ? 'danger-solid' : 'primary', disabled: !isReady(dialog, obstacle) },
           dialog.busy ? 'Working…' : dialog.action,
         ),
       ),

@@ -2,9 +2,17 @@
 
 import { url } from './api.js';
 import { lagChartView } from './charts.js';
-import { findingBadges, findingsView, loadHealth, openLimitDialog, rebalancesCard, statusColumns } from './findings.js';
-import { count, NONE, number, sum } from './format.js';
-import { confirmDeletion, field, input, numberInput, openDialog, select } from './forms.js';
+import {
+  findCommitObstacle,
+  findingBadges,
+  findingsView,
+  loadHealth,
+  openLimitDialog,
+  rebalancesCard,
+  statusColumns,
+} from './findings.js';
+import { count, NONE, number } from './format.js';
+import { confirmDeletion, field, input, numberInput, openDialog, select, timeField } from './forms.js';
 import {
   commitOffsets,
   countFrom,
@@ -13,16 +21,20 @@ import {
   isShareGroup,
   listOffsets,
   loadGroups,
+  loadPartitions,
   loadTopic,
   partitionKey,
   shiftOffset,
+  sumLag,
 } from './kafka.js';
 import { lettersCard } from './letters.js';
-import { navigate, parameter, query } from './state.js';
+import { isOutdated, navigate, parameter, query } from './state.js';
 import { topicHref } from './topics.js';
 import {
+  badge,
   button,
   card,
+  clipped,
   empty,
   heading,
   link,
@@ -49,6 +61,8 @@ const RESETS = [
 
 // A group's id may be "..", which a browser would remove from a path.
 export const groupHref = (cluster, id) => url`/clusters/${cluster}/group?id=${id}`;
+
+const describeLag = (of) => (of?.isLagBound && of.lag > 0 ? `≤ ${number(of.lag)}` : number(of?.lag));
 
 /** In requests of a size that the console takes. */
 async function describeMany(cluster, groups) {
@@ -84,13 +98,13 @@ function groupsTable(cluster, all) {
   const detail = ({ id }) => details.data?.get(id);
   const lagOf = (group) => detail(group)?.lag || 0;
   return [
-    details.error && notice('bad', details.error.message),
+    !details.data && details.error && notice('bad', details.error.message),
     pagedTable(
       [
         ...nameColumns(cluster, (group) => detail(group)?.health),
         { title: 'Topics', cell: (group) => m('.clipped', detail(group)?.topics.join(', ') || NONE), optional: true },
         { title: 'Members', cell: (group) => number(detail(group)?.members.length), numeric: true },
-        { title: 'Lag', cell: (group) => number(detail(group)?.lag), sortBy: lagOf, numeric: true },
+        { title: 'Lag', cell: (group) => describeLag(detail(group)), sortBy: lagOf, numeric: true },
       ],
       byLag ? groups.sort((a, b) => lagOf(b) - lagOf(a)) : groups,
     ),
@@ -114,7 +128,7 @@ async function loadConsumers(cluster, topic) {
   return [...(await describeMany(cluster, await loadGroups(cluster))).values()]
     .map((group) => ({ ...group, partitions: group.partitions.filter((p) => p.topic === topic) }))
     .filter(({ partitions }) => partitions.length > 0)
-    .map((group) => ({ ...group, lag: sum(group.partitions.map((p) => p.lag ?? 0)) }))
+    .map((group) => ({ ...group, ...sumLag(group.partitions) }))
     .sort((a, b) => b.lag - a.lag);
 }
 
@@ -125,7 +139,7 @@ export function consumersView(cluster, topic) {
     ...nameColumns(cluster),
     { title: 'Members', cell: ({ members }) => number(members.length), numeric: true },
     { title: 'Partitions', cell: ({ partitions }) => number(partitions.length), numeric: true, optional: true },
-    { title: 'Lag', cell: ({ lag }) => number(lag), sortBy: ({ lag }) => lag, numeric: true },
+    { title: 'Lag', cell: describeLag, sortBy: ({ lag }) => lag, numeric: true },
   ];
   return m(
     'section.card.headless',
@@ -161,21 +175,24 @@ async function planReset(cluster, group, { topic, partition, to, at }) {
   });
 }
 
-function openResetDialog(cluster, group) {
+/** `currentGroup` gives the group as it is now, or undefined if it was deleted. */
+function openResetDialog(cluster, currentGroup) {
+  const group = currentGroup();
   const values = { topic: group.topics[0], partition: '', to: 'start', at: '' };
   const isComplete = () => values.to === 'start' || values.to === 'end' || values.at !== '';
-  const plan = () => query(['reset', cluster, group.id, values], () => planReset(cluster, group, values), Infinity);
+  const load = () => planReset(cluster, currentGroup() ?? group, values);
+  const plan = () => query(['reset', cluster, group.id, values], load, 1000);
   const onchange = (event) => Object.assign(values, { to: event.target.value, at: '' });
   const chooseTopic = (event) => Object.assign(values, { topic: event.target.value, partition: '' });
   const partitionOptions = () =>
-    group.partitions
-      .filter(({ topic }) => topic === values.topic)
-      .sort((a, b) => a.partition - b.partition)
-      .map(({ partition }) => [partition, `Partition ${partition}`]);
+    (query(['partitions', cluster, values.topic], () => loadPartitions(cluster, [values.topic])).data ?? []).map(
+      ({ partition }) => [partition, `Partition ${partition}`],
+    );
   openDialog({
     title: 'Reset offsets',
     action: 'Reset offsets',
     danger: true,
+    obstacle: () => findCommitObstacle(currentGroup()),
     body: () => [
       m(
         '.columns',
@@ -183,7 +200,7 @@ function openResetDialog(cluster, group) {
         field('Partitions', select(values, 'partition', [['', 'All partitions'], ...partitionOptions()])),
       ),
       field('Reset to', select(values, 'to', RESETS, { onchange })),
-      values.to === 'time' && field('Time', input(values, 'at', { type: 'datetime-local', step: 1, required: true })),
+      values.to === 'time' && timeField('Time', values, 'at', { required: true }),
       values.to === 'offset' && field('Offset', numberInput(values, 'at', { min: 0 })),
       values.to === 'shift' &&
         field('Records', input(values, 'at', { type: 'number', required: true }), 'A negative number goes back.'),
@@ -203,7 +220,7 @@ function openResetDialog(cluster, group) {
           ),
         ),
     ],
-    ready: () => isComplete() && Boolean(plan().data?.length),
+    ready: () => isComplete() && Boolean(plan().data?.length) && !isOutdated(plan()),
     submit: async () => {
       const partitions = plan().data;
       await commitOffsets(cluster, group, partitions);
@@ -212,7 +229,8 @@ function openResetDialog(cluster, group) {
   });
 }
 
-function groupActions(cluster, group) {
+function groupActions(cluster, currentGroup) {
+  const group = currentGroup();
   const inUse = {
     disabled: group.members.length > 0,
     title: group.members.length > 0 ? 'Stop its consumers first.' : '',
@@ -229,7 +247,7 @@ function groupActions(cluster, group) {
     button('Delay limit', () => openLimitDialog(cluster, group.id)),
     group.topics.length > 0 &&
       !isShareGroup(group) &&
-      button('Reset offsets', () => openResetDialog(cluster, group), inUse),
+      button('Reset offsets', () => openResetDialog(cluster, currentGroup), inUse),
   ];
 }
 
@@ -246,53 +264,55 @@ function lagShareView(lag, total) {
   return m('.lag-share', m('span', text), m('div', m('.bar', { style: { width: `${percent}%` } })));
 }
 
+function committedView({ committed, end }) {
+  if (committed === undefined) return m('span.muted', 'No commit');
+  return [number(committed), committed > end && m('div', badge('Beyond the end', 'bad'))];
+}
+
+/** @returns {Column<any>[]} */
+const offsetColumns = (cluster, group) => [
+  { title: 'Topic', cell: (p) => link(topicHref(cluster, p.topic), p.topic), sortBy: (p) => p.topic, wide: true },
+  { title: 'Partition', cell: (p) => p.partition, numeric: true },
+  { title: 'Member', cell: (p) => clipped(p.member?.client_id ?? NONE), optional: true },
+  { title: 'Committed', cell: committedView, numeric: true },
+  { title: 'End offset', cell: (p) => number(p.end), numeric: true, optional: true },
+  { title: 'Lag', cell: describeLag, sortBy: (p) => p.lag || 0, numeric: true },
+  ...(group.health && !isShareGroup(group) ? statusColumns(group.health) : []),
+  { title: 'Share of the lag', cell: (p) => lagShareView(p.lag, group.lag), optional: true },
+];
+
 function groupContent(cluster, group, isSampled) {
   const partitions = [...group.partitions].sort((a, b) => a.topic.localeCompare(b.topic) || a.partition - b.partition);
   return [
     tiles([
-      ['Lag', number(group.lag), 'records not yet committed'],
+      ['Lag', describeLag(group), group.isLagBound ? 'some partitions have no commit' : 'records not yet committed'],
       ['Members', number(group.members.length), group.members.length > 0 && 'stop them to reset offsets'],
       ['Partitions', number(partitions.length), `of ${count(group.topics.length, 'topic')}`],
       ['Coordinator', `Broker ${group.broker}`, `${group.type} protocol`],
     ]),
     isSampled && !isShareGroup(group) && lagChartView(cluster, group.id),
-    partitions.length > 0 &&
-      card(
-        'Offsets',
-        pagedTable(
-          [
-            { title: 'Topic', cell: (p) => link(topicHref(cluster, p.topic), p.topic), sortBy: (p) => p.topic },
-            { title: 'Partition', cell: (p) => p.partition, numeric: true },
-            { title: 'Member', cell: (p) => m('.clipped', p.member?.client_id ?? NONE), optional: true },
-            { title: 'Committed', cell: (p) => number(p.committed), numeric: true },
-            { title: 'End offset', cell: (p) => number(p.end), numeric: true, optional: true },
-            { title: 'Lag', cell: (p) => number(p.lag), sortBy: (p) => p.lag || 0, numeric: true },
-            ...(group.health && !isShareGroup(group) ? statusColumns(group.health) : []),
-            { title: 'Share of the lag', cell: (p) => lagShareView(p.lag, group.lag), wide: true, optional: true },
-          ],
-          partitions,
-        ),
-      ),
+    partitions.length > 0 && card('Offsets', m('.dense', pagedTable(offsetColumns(cluster, group), partitions))),
     group.members.length > 0 &&
       card(
         'Members',
         table(
           [
-            { title: 'Client', cell: (member) => m('.clipped', member.client_id) },
+            { title: 'Client', cell: (member) => clipped(member.client_id) },
             { title: 'Host', cell: (member) => member.client_host },
             { title: 'Member id', cell: (member) => m('span.mono', member.member_id), wide: true, optional: true },
             { title: 'Partitions', cell: (member) => number(member.partitions.length), numeric: true },
             ...(group.members[0].activeTasks ? TASK_COLUMNS : []),
             {
               title: 'Lag',
-              cell: (member) => number(sum(partitions.map((p) => (p.member === member && p.lag) || 0))),
+              cell: (member) => describeLag(sumLag(partitions.filter((p) => p.member === member))),
               numeric: true,
             },
           ],
           group.members,
         ),
       ),
-    isShareGroup(group) ? lettersCard(cluster, group) : rebalancesCard(group.health),
+    !isShareGroup(group) && rebalancesCard(group.health),
+    lettersCard(cluster, group),
   ];
 }
 
@@ -312,7 +332,7 @@ export function groupPage(cluster, crumbs, id, isSampled) {
       [...crumbs, [url`/clusters/${cluster}/groups`, 'Consumer groups']],
       id,
       group && [stateBadge(group.state), findingBadges(group.health)],
-      group && groupActions(cluster, group),
+      group && groupActions(cluster, currentGroup),
     ),
     group?.health && findingsView(cluster, group.health, currentGroup),
     loaded(found, () =>

@@ -2,6 +2,7 @@
 
 import { request } from './api.js';
 import { fromHex, sum } from './format.js';
+import { inConsoleTerms } from './terms.js';
 
 export const LATEST = -1;
 export const EARLIEST = -2;
@@ -13,7 +14,7 @@ const MAY_BE_STORED = ['REQUEST_TIMED_OUT', 'NOT_ENOUGH_REPLICAS_AFTER_APPEND'];
 
 function findError(value) {
   if (typeof value !== 'object' || value === null) return undefined;
-  if (value.error) return { ...value.error, text: value.error_message || value.error.text };
+  if (value.error) return { ...value.error, text: inConsoleTerms(value.error_message || value.error.text) };
   for (const member of Object.values(value)) {
     const error = findError(member);
     if (error) return error;
@@ -26,7 +27,7 @@ export const transient = (message) => Object.assign(new Error(message), { retria
 
 /** Repeats `attempt`, which looks up the broker that it needs, while it fails with an error that may pass. */
 export async function retrying(attempt, timeoutMs = WRITE_RETRY_MS) {
-  for (const deadline = Date.now() + timeoutMs; ; ) {
+  for (const deadline = Date.now() + timeoutMs; ;) {
     try {
       return await attempt();
     } catch (error) {
@@ -50,7 +51,7 @@ export const send = (cluster, call, message, broker, options) =>
 export async function call(cluster, name, message, broker) {
   const response = await send(cluster, name, message, broker);
   const error = findError(response);
-  if (error) throw error.retriable ? transient(error.text) : new Error(error.text);
+  if (error) throw Object.assign(new Error(error.text), { retriable: error.retriable, code: error.name });
   return response;
 }
 
@@ -197,6 +198,17 @@ export async function loadPartitions(cluster, names) {
   );
 }
 
+/** Undefined if the brokers are too old to have topic ids. */
+export async function loadTopicId(cluster, topic) {
+  try {
+    const { topics } = await send(cluster, 'TopicIds', { topics: [{ name: topic }] });
+    return topics[0]?.topic_id;
+  } catch (error) {
+    if (error.unsupported) return undefined;
+    throw error;
+  }
+}
+
 export const byLeader = (partitions) => [
   ...groupBy(
     partitions.filter(({ leader }) => leader >= 0),
@@ -289,6 +301,9 @@ export function partitionForKey(key, partitions) {
   return ((hash ^ (hash >>> 15)) & 0x7fffffff) % partitions;
 }
 
+const mayBeStored = (reason) =>
+  Object.assign(new Error(`${reason} The record may have been stored, so look for it first.`), { mayDuplicate: true });
+
 /** Resolves to the record's offset. */
 export const produce = (cluster, topic, partition, record) =>
   retrying(async () => {
@@ -296,10 +311,14 @@ export const produce = (cluster, topic, partition, record) =>
     if (!target) throw new Error('The topic does not exist any more.');
     if (target.leader < 0) throw transient(`Partition ${partition} has no leader.`);
     const message = { topic_data: [{ name: topic, partition_data: [{ index: partition, records: [record] }] }] };
-    const result = (await send(cluster, 'Produce', message, target.leader)).responses[0].partition_responses[0];
+    const response = await send(cluster, 'Produce', message, target.leader).catch((error) => {
+      throw error.isUnanswered ? mayBeStored(error.message) : error;
+    });
+    const result = response.responses[0].partition_responses[0];
     if (!result.error) return result.base_offset;
     const text = result.error_message || result.error.text;
-    throw result.error.retriable && !MAY_BE_STORED.includes(result.error.name) ? transient(text) : new Error(text);
+    if (MAY_BE_STORED.includes(result.error.name)) throw mayBeStored(text);
+    throw result.error.retriable ? transient(text) : new Error(text);
   });
 
 export async function loadGroups(cluster) {
@@ -417,7 +436,9 @@ async function loadOffsets(cluster, groups, broker) {
   const responses = await Promise.all(
     [...groupBy(groups, isShareGroup)].map(([share, own]) => {
       const request = { groups: own.map(({ id }) => ({ group_id: id, topics: null })) };
-      return share ? call(cluster, 'DescribeShareGroupOffsets', request, broker) : fetchOffsets(cluster, request, broker);
+      return share
+        ? call(cluster, 'DescribeShareGroupOffsets', request, broker)
+        : fetchOffsets(cluster, request, broker);
     }),
   );
   const offsetsOf = (topic) =>
@@ -446,32 +467,55 @@ async function describeAtCoordinator(cluster, groups, broker) {
   });
 }
 
-/** These entries of loadGroups(), with members, and with offsets and lag for each partition. */
+/** Adds the other partitions of the group's topics, as `isUnread`. A share group has an offset in all that it reads. */
+function addUnreadPartitions(group, partitionsByTopic) {
+  if (isShareGroup(group)) return;
+  const known = new Set(group.partitions.map(partitionKey));
+  const others = group.topics.flatMap((topic) => partitionsByTopic.get(topic) ?? []);
+  for (const { topic, partition } of others.filter((p) => !known.has(partitionKey(p))))
+    group.partitions.push({ topic, partition, isUnread: true });
+}
+
+/**
+ * The sum of the partitions' lags. Where there is no commit, the consumer's auto.offset.reset decides how many of the
+ * records it reads, so the sum is then only an upper bound.
+ */
+export const sumLag = (partitions) => ({
+  lag: sum(partitions.map((p) => p.lag)),
+  isLagBound: partitions.some((p) => p.isLagBound),
+});
+
+/** These entries of loadGroups(), with members, and with offsets and lag for each partition. An unknown lag is NaN. */
 export async function describeGroups(cluster, groups) {
   const described = (
     await Promise.all(
       [...groupBy(groups, ({ broker }) => broker)].map(([broker, own]) => describeAtCoordinator(cluster, own, broker)),
     )
   ).flat();
-  const all = described.flatMap((group) => group.partitions);
-  const ends = await listEnds(cluster, await loadPartitions(cluster, [...new Set(all.map((p) => p.topic))]));
-  for (const p of all) {
-    p.end = ends.get(partitionKey(p))?.offset;
-    p.gaps = ends.get(partitionKey(p))?.gaps;
-    p.lag ??= p.committed === undefined ? undefined : countFrom(p, p.committed);
-  }
-  return described.map((group) => ({
-    ...group,
-    topics: [...new Set(group.partitions.map((p) => p.topic))].sort(),
-    lag: sum(group.partitions.map((p) => p.lag ?? 0)),
-  }));
+  for (const group of described) group.topics = [...new Set(group.partitions.map((p) => p.topic))].sort();
+  const ranges = await loadOffsetRanges(cluster, [...new Set(described.flatMap(({ topics }) => topics))]);
+  const rangesByKey = new Map(ranges.map((p) => [partitionKey(p), p]));
+  const rangesByTopic = groupBy(ranges, ({ topic }) => topic);
+  return described.map((group) => {
+    addUnreadPartitions(group, rangesByTopic);
+    for (const p of group.partitions) {
+      const { start, end, gaps } = rangesByKey.get(partitionKey(p)) ?? { start: 0, end: p.committed ?? 0 };
+      Object.assign(p, { end, gaps });
+      p.lag ??= countFrom(p, p.committed ?? start);
+      p.isLagBound = p.committed === undefined && p.lag > 0;
+    }
+    const partitions = group.partitions.filter((p) => !p.isUnread || p.lag !== 0);
+    return { ...group, partitions, ...sumLag(partitions) };
+  });
 }
 
-/** Sends to the broker that coordinates the group now. */
+/** Sends to the broker that coordinates the group now. A commit would create a group that was deleted again. */
 const callCoordinator = (cluster, group, name, message) =>
   retrying(async () => {
-    const { broker } = (await repeatable(loadGroups(cluster))).find(({ id }) => id === group.id) ?? group;
-    return repeatable(call(cluster, name, message, broker));
+    const listed = (await repeatable(loadGroups(cluster))).find(({ id }) => id === group.id);
+    if (!listed && name === 'OffsetCommit')
+      throw transient('The group does not exist any more, or has no coordinator.');
+    return repeatable(call(cluster, name, message, (listed ?? group).broker));
   });
 
 export const deleteGroup = (cluster, group) =>
@@ -481,4 +525,6 @@ export const commitOffsets = (cluster, group, partitions) =>
   callCoordinator(cluster, group, 'OffsetCommit', {
     group_id: group.id,
     topics: byTopic(partitions, ({ partition, target }) => ({ partition_index: partition, committed_offset: target })),
+  }).catch((error) => {
+    throw error.code === 'UNKNOWN_MEMBER_ID' ? new Error('A consumer has joined the group. Stop it first.') : error;
   });

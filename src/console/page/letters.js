@@ -1,46 +1,99 @@
-// The dead letters of a share group (KIP-1191), on its page. tools/letters/ does the same for the command.
+// The dead letters of a group, on its page, as share groups (KIP-1191), Spring Kafka and Kafka Connect write them.
+// tools/letters/ does the same for the command.
 
 import { NONE, number } from './format.js';
-import { openDialog } from './forms.js';
-import { call, describeGroups, loadGroups, loadPartitions, partitionKey, produce } from './kafka.js';
+import { input, openDialog } from './forms.js';
+import { call, describeGroups, isShareGroup, loadGroups, loadPartitions, partitionKey, produce } from './kafka.js';
 import { isWhole, loadRecord, Reader } from './reader.js';
 import { preview } from './records.js';
-import { local, query } from './state.js';
+import { local, parameter, query, setParameters } from './state.js';
 import { topicHref } from './topics.js';
 import { badge, button, card, empty, link, notice, relativeTime, table } from './ui.js';
 
 const TOPIC_SETTING = 'errors.deadletterqueue.topic.name';
-const HEADER_PREFIX = '__dlq.errors.';
+const CONNECT_PREFIX = 'connect-';
+const SPRING_SUFFIXES = ['-dlt', '.DLT'];
 const RESEND_BYTES = 256 << 10;
 const CLOCK_SKEW_MS = 60000;
+const NONE_OF_SHARE_GROUP = 'A record gets one when it is rejected or reaches the delivery limit.';
+const NONE_OF_APPLICATION = "No record of this topic has Spring's or Kafka Connect's headers for this group.";
 const REASONS = new Map([
   ['Offset rejected by client.', 'Rejected'],
   ['Offset delivery count exceeded the threshold.', 'Delivery limit'],
 ]);
 
-const isOwnHeader = ({ key }) => !key.startsWith(HEADER_PREFIX);
+const springNames = (name) => [`kafka_dlt-${name}`, `kafka_${name}`]; // the second is that of @RetryableTopic
 
-/** @param {KafkaRecord} record */
-function parseLetter(record) {
-  const header = (name) => record.headers.find(({ key }) => key === HEADER_PREFIX + name)?.value?.text;
+/** `prefixes` are those of all headers that the writer adds. Of several `names`, the first that a letter has counts. */
+const WRITERS = {
+  share: {
+    groupHeader: (id) => `__dlq.errors.group=${id}`,
+    prefixes: ['__dlq.errors.'],
+    names: (name) => [`__dlq.errors.${name}`],
+    reasonNames: ['__dlq.errors.message'],
+  },
+  spring: {
+    groupHeader: (id) => `kafka_dlt-original-consumer-group=${id}`,
+    prefixes: ['kafka_dlt-', 'kafka_original-', 'kafka_exception-', 'kafka_key-exception-', 'retry_topic-'],
+    names: (name) => springNames(`original-${name}`),
+    reasonNames: ['exception-cause-fqcn', 'exception-fqcn', 'key-exception-fqcn'].flatMap(springNames),
+  },
+  connect: {
+    groupHeader: (id) => `__connect.errors.connector.name=${id.slice(CONNECT_PREFIX.length)}`,
+    prefixes: ['__connect.errors.'],
+    names: (name) => [`__connect.errors.${name}`],
+    reasonNames: ['__connect.errors.exception.class.name'],
+  },
+};
+
+function writerOf(group) {
+  if (isShareGroup(group)) return WRITERS.share;
+  return group.id.startsWith(CONNECT_PREFIX) ? WRITERS.connect : WRITERS.spring;
+}
+
+/** Spring writes numbers in binary, and the others as text. @param {Field | undefined} value */
+const parseNumber = (value) => (value?.hex === undefined ? Number(value?.text) : parseInt(value.hex, 16));
+
+/** A record that has failed twice may have two sets of headers. The last one counts. @param {KafkaRecord} record */
+function parseLetter(writer, record) {
+  const headers = new Map(record.headers.map(({ key, value }) => [key, value]));
+  const find = (names) => names.map((name) => headers.get(name)).find(Boolean);
+  const header = (name) => find(writer.names(name));
+  const isOwnHeader = ({ key }) => !writer.prefixes.some((prefix) => key.startsWith(prefix));
+  const reason = find(writer.reasonNames)?.text;
+  const isOfShareGroup = writer === WRITERS.share;
   return {
     record,
+    isOwnHeader,
     id: `${record.partition}:${record.offset}`,
-    source: { topic: header('topic'), partition: Number(header('partition')), offset: Number(header('offset')) },
-    topicId: header('topic.id'),
-    deliveries: header('delivery.count'),
-    reason: REASONS.get(header('message') ?? '') ?? NONE,
-    omitted: header('copy.omitted'),
-    hasCopy: Boolean(record.key || record.value || record.headers.some(isOwnHeader)),
+    source: {
+      topic: header('topic')?.text,
+      partition: parseNumber(header('partition')),
+      offset: parseNumber(header('offset')),
+    },
+    topicId: header('topic.id')?.text,
+    deliveries: header('delivery.count')?.text,
+    reason: (isOfShareGroup ? REASONS.get(reason) : reason) ?? NONE,
+    omitted: header('copy.omitted')?.text,
+    hasCopy: !isOfShareGroup || Boolean(record.key || record.value || record.headers.some(isOwnHeader)),
   };
 }
 
+/** Only a share group has a setting for it. For others it is the user's choice, or Spring's default. */
+async function findLetterTopic(cluster, group, chosen) {
+  if (isShareGroup(group)) {
+    const resources = [{ resource_name: group.id, configuration_keys: [TOPIC_SETTING] }];
+    return (await call(cluster, 'DescribeGroupConfigs', { resources })).results[0].configs[0]?.value;
+  }
+  const usual = group.topics.flatMap((topic) => SPRING_SUFFIXES.map((suffix) => topic + suffix));
+  return chosen || (await loadPartitions(cluster, usual))[0]?.topic;
+}
+
 /** The group's dead-letter topic, whether it exists, and up to which offsets `moldau groups resend` has sent it. */
-async function loadLetterTopic(cluster, id) {
-  const resources = [{ resource_name: id, configuration_keys: [TOPIC_SETTING] }];
-  const name = (await call(cluster, 'DescribeGroupConfigs', { resources })).results[0].configs[0]?.value;
+async function loadLetterTopic(cluster, group, chosen) {
+  const name = await findLetterTopic(cluster, group, chosen);
   if (!name) return undefined;
-  const resent = (await loadGroups(cluster)).filter((group) => group.id === `${id}.resent`);
+  const resent = (await loadGroups(cluster)).filter(({ id }) => id === `${group.id}.resent`);
   const offsets = (await describeGroups(cluster, resent)).flatMap(({ partitions }) => partitions);
   return {
     name,
@@ -50,7 +103,7 @@ async function loadLetterTopic(cluster, id) {
 }
 
 /** The letter's copy, or else the record that it names. */
-async function loadFailedRecord(cluster, topic, { record, source, topicId, hasCopy }) {
+async function loadFailedRecord(cluster, topic, { record, source, topicId, hasCopy, isOwnHeader }) {
   const options = { bytesMax: RESEND_BYTES, raw: true };
   if (hasCopy) {
     const copy = await loadRecord(cluster, topic, record, options);
@@ -83,7 +136,8 @@ function openLetterDialog(cluster, group, topic, letter, onSent) {
       if (!group.partitions.some((p) => partitionKey(p) === partitionKey(source)))
         throw new Error('The letter names a partition that the group does not read.');
       const whole = await loadFailedRecord(cluster, topic, letter);
-      if (!isWhole(whole)) throw new Error('The console cannot send this record unchanged. Use "moldau groups resend".');
+      if (!isWhole(whole))
+        throw new Error('The console cannot send this record unchanged. Use "moldau groups resend".');
       const offset = await produce(cluster, source.topic, source.partition, {
         key: copy(whole.key),
         value: copy(whole.value),
@@ -94,6 +148,9 @@ function openLetterDialog(cluster, group, topic, letter, onSent) {
     },
   });
 }
+
+const sourceCell = ({ source: { topic, partition, offset } }) =>
+  m('.wrapped', m('bdi', topic), partition >= 0 && `-${partition}`, offset >= 0 && ` at ${number(offset)}`);
 
 function valueCell(letter) {
   const { record, hasCopy, omitted } = letter;
@@ -108,19 +165,19 @@ function lettersTable(cluster, group, topic, { reader, sent }) {
     [
       { title: 'Letter', cell: ({ id }) => id, optional: true },
       { title: 'Time', cell: ({ record }) => relativeTime(record.timestamp) },
-      { title: 'Record', cell: ({ source: s }) => m('bdi', `${s.topic}-${s.partition} at ${number(s.offset)}`) },
+      { title: 'Record', cell: sourceCell },
       { title: 'Deliveries', cell: ({ deliveries }) => deliveries ?? NONE, numeric: true, optional: true },
-      { title: 'Reason', cell: ({ reason }) => reason },
+      { title: 'Reason', cell: ({ reason }) => m('.wrapped', reason) },
       { title: 'Value', cell: valueCell, wide: true, optional: true },
       { title: '', cell: (letter) => wasSent(letter) && badge('Sent again', 'good') },
       { title: '', cell: (letter) => button('Send again', send(letter), { class: 'small' }) },
     ],
-    reader.records.map(parseLetter),
+    reader.records.map((record) => parseLetter(writerOf(group), record)),
   );
 }
 
 function lettersContent(cluster, group, topic) {
-  const selection = { from: 'newest', at: 0, filter: { header: `${HEADER_PREFIX}group=${group.id}` } };
+  const selection = { from: 'newest', at: 0, filter: { header: writerOf(group).groupHeader(group.id) } };
   const view = local(JSON.stringify(['letters', cluster, group.id, topic.name]), () => ({
     reader: new Reader(cluster, topic.name, selection),
     sent: new Set(),
@@ -129,20 +186,34 @@ function lettersContent(cluster, group, topic) {
   query(['letters', cluster, group.id, topic.name], () => (reader.cursors ? reader.loadNew() : reader.loadPage()));
   return [
     [...reader.problems].map((text) => notice('bad', text)),
-    reader.records.length > 0 && lettersTable(cluster, group, topic, view),
+    reader.records.length > 0 && m('.dense', lettersTable(cluster, group, topic, view)),
     reader.records.length === 0 &&
       reader.finished &&
-      empty('group', 'No dead letters', 'A record gets one when it is rejected or reaches the delivery limit.'),
+      empty('group', 'No dead letters', isShareGroup(group) ? NONE_OF_SHARE_GROUP : NONE_OF_APPLICATION),
     reader.cursors &&
       !reader.finished &&
-      m('.toolbar', button('Load more', () => reader.loadPage(), { disabled: reader.busy })),
+      m(
+        '.toolbar',
+        button('Load more', () => reader.loadPage(), { disabled: reader.busy }),
+      ),
   ];
 }
 
-/** Nothing for a group without a dead-letter topic, or whose settings the user may not see. */
+function topicChooser() {
+  const values = local('letter topic', () => ({ letters: parameter('letters') }));
+  const onchange = ({ target }) => setParameters({ letters: target.value.trim() });
+  return input(values, 'letters', { placeholder: 'Dead-letter topic', 'aria-label': 'Dead-letter topic', onchange });
+}
+
+/** Nothing for a share group without a dead-letter topic, or whose settings the user may not see. */
 export function lettersCard(cluster, group) {
-  const topic = query(['letter topic', cluster, group.id], () => loadLetterTopic(cluster, group.id), 5000).data;
-  if (!topic) return null;
-  if (!topic.exists) return card('Dead letters', empty('group', 'No dead letters', `${topic.name} does not exist yet.`));
-  return card('Dead letters', lettersContent(cluster, group, topic), link(topicHref(cluster, topic.name), topic.name));
+  const chosen = parameter('letters');
+  const load = () => loadLetterTopic(cluster, group, chosen);
+  const topic = query(['letter topic', cluster, group.id, chosen], load, 5000).data;
+  const chooser = !isShareGroup(group) && topicChooser();
+  const note = (text) => card('Dead letters', m('p.card-body.muted', text), [false, chooser]);
+  if (!topic) return chooser && note('To see those of Spring Kafka or Kafka Connect, enter their topic.');
+  if (!topic.exists) return note(`No dead letters: ${topic.name} does not exist yet.`);
+  const topicLink = link(topicHref(cluster, topic.name), topic.name, { class: 'breakable' });
+  return card('Dead letters', lettersContent(cluster, group, topic), [topicLink, chooser]);
 }

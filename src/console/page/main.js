@@ -6,9 +6,10 @@ import { clusterPage, notFoundPage } from './cluster.js';
 import { configurationPage, configurationsPage } from './configurations.js';
 import { createPage } from './create.js';
 import { clusterHref, clustersQuery, fleetPage } from './fleet.js';
+import { timeZone } from './format.js';
 import { dialogView, field, input, submitter } from './forms.js';
 import { beginFrame } from './state.js';
-import { icon, iconButton, link, notice, toast, toastView, toneOf } from './ui.js';
+import { icon, iconButton, link, notice, outdatedView, toast, toastView, toneOf } from './ui.js';
 
 const THEME_ITEM = 'moldau-theme';
 const systemIsDark = matchMedia('(prefers-color-scheme: dark)');
@@ -45,6 +46,7 @@ function signInPage() {
       { onsubmit },
       m('h1', 'Sign in'),
       signInStatus.error && notice('bad', signInStatus.error),
+      session.hasExpired && !signInStatus.error && notice('busy', 'Your session has ended. Sign in again.'),
       field('Access key ID', input(credentials, 'accessKeyId', { required: true, autocomplete: 'username' })),
       field(
         'Secret access key',
@@ -81,7 +83,8 @@ function sidebar(user, segments) {
     m(
       'nav',
       { 'aria-label': 'Main' },
-      !user.onlyCluster && item('/', [icon('cluster'), 'Clusters'], !name && section !== 'configurations' && section !== 'audit'),
+      !user.onlyCluster &&
+        item('/', [icon('cluster'), 'Clusters'], !name && section !== 'configurations' && section !== 'audit'),
       m(
         '.fleet',
         clustersQuery().data?.map((cluster) =>
@@ -97,7 +100,12 @@ function sidebar(user, segments) {
     ),
     m(
       'footer',
-      m('.account', m('.clipped', { title: user.accessKeyId }, user.accessKeyId), `${user.region} · ${user.version}`),
+      m(
+        '.account',
+        m('.clipped', { title: user.accessKeyId }, user.accessKeyId),
+        m('p', `${user.region} · ${user.version}`),
+        m('p', `Times in ${timeZone()}`),
+      ),
       iconButton('theme', 'Switch between light and dark', toggleTheme),
       iconButton('exit', 'Sign out', () => signOut().then(m.redraw, (error) => toast(error.message))),
     ),
@@ -122,7 +130,7 @@ function view() {
     '.layout',
     m('button.button.skip', { onclick: () => document.querySelector('main')?.focus() }, 'Skip to content'),
     sidebar(session.user, segments),
-    m('main', { tabindex: -1 }, m('.content', route(segments))),
+    m('main', { tabindex: -1 }, outdatedView(), m('.content', route(segments))),
     dialogView(),
     toastView(),
   );

@@ -5,17 +5,20 @@ import { checkbox, confirmDeletion, field, input, openDialog, textarea } from '.
 import { call } from './kafka.js';
 import { registryQuery } from './schemas.js';
 import { query } from './state.js';
-import { badge, button, card, empty, facts, icon, loaded, notice, pagedTable, table } from './ui.js';
+import { badge, button, card, empty, facts, icon, loaded, notice, pagedTable, table, withCode } from './ui.js';
 
 const TONES = { mirroring: 'good', promoted: 'good', copied: 'good', moved: 'good', failing: 'bad', failed: 'bad' };
 const ROWS_MAX = 50;
 const CANCEL = 1;
+const PAUSE = 3;
+const RESUME = 4;
+const NO_TOPICS = 'No topic of the source is selected, so nothing is copied. A pattern must match a whole name.';
 
 const stateOf = ({ state }) => badge(state, TONES[state] ?? 'busy');
 const lagOf = ({ lag }) => number(lag < 0 ? undefined : lag);
 const hidesLag = (topic) => topic.lag < 0 && topic.failed_partitions === 0;
-const nameColumn = (title) => ({ title, cell: ({ name }) => m('bdi.breakable', name), wide: true });
-const reasonColumn = { title: 'Reason', cell: ({ reason }) => m('span.breakable', reason ?? ''), optional: true };
+const nameColumn = (title) => ({ title, cell: ({ name }) => m('bdi', name), wide: true });
+const reasonColumn = { title: 'Reason', cell: ({ reason }) => m('.sentence', reason ?? ''), optional: true };
 
 /** Null if the brokers have no mirrors: they are Kafka's, or of an earlier release. */
 async function loadMirrors(cluster) {
@@ -39,8 +42,33 @@ export function mirroredTopics(cluster) {
   );
 }
 
+/** No name of a topic contains a comma, but a pattern may, as in {1,3}. */
+const splitPatterns = (text) =>
+  text
+    .split(/,(?![^{]*})/)
+    .map((pattern) => pattern.trim())
+    .filter(Boolean);
+
+function buildRequest(values) {
+  const pairs = [['bootstrap.servers', values.servers], ...parsePairs(values.properties)];
+  return {
+    name: values.name,
+    source: pairs.map(([name, value]) => ({ name, value: toHex(new TextEncoder().encode(value)) })),
+    include_topics: splitPatterns(values.topics),
+    include_groups: splitPatterns(values.groups),
+  };
+}
+
+/** What `moldau mirror create --dry-run` warns of. */
+async function loadWarnings(cluster, request) {
+  const { topics, warnings } = await call(cluster, 'CreateMirror', { ...request, validate_only: true });
+  const conflicts = topics.filter(({ reason }) => reason).map(({ name, reason }) => `${name} is not copied: ${reason}`);
+  return [...(topics.length === 0 ? [NO_TOPICS] : []), ...conflicts.slice(0, ROWS_MAX), ...warnings];
+}
+
 function openCreateDialog(cluster) {
   const values = { name: '', servers: '', properties: '', topics: '.*', groups: '.*' };
+  let shownWarnings = '';
   openDialog({
     title: 'Create a mirror',
     action: 'Create',
@@ -55,29 +83,33 @@ function openCreateDialog(cluster) {
       ),
       m(
         '.columns',
-        field('Topics', input(values, 'topics', { required: true }), 'A regular expression.'),
+        field(
+          'Topics',
+          input(values, 'topics', { required: true }),
+          'Names or regular expressions, separated by commas.',
+        ),
         field('Groups', input(values, 'groups'), 'Their committed offsets are copied.'),
       ),
     ],
     submit: async () => {
-      const pairs = [['bootstrap.servers', values.servers], ...parsePairs(values.properties)];
-      await call(cluster, 'CreateMirror', {
-        name: values.name,
-        source: pairs.map(([name, value]) => ({ name, value: toHex(new TextEncoder().encode(value)) })),
-        include_topics: [values.topics],
-        include_groups: values.groups ? [values.groups] : [],
-      });
+      const request = buildRequest(values);
+      const warnings = (await loadWarnings(cluster, request)).join('\n');
+      if (warnings && warnings !== shownWarnings) {
+        shownWarnings = warnings;
+        throw new Error(`${warnings}\nTo create the mirror anyway, click Create again.`);
+      }
+      await call(cluster, 'CreateMirror', request);
       return `Created the mirror ${values.name}.`;
     },
   });
 }
 
-/** @type {Column<any>[]} */
-const findingColumns = [
-  { title: 'Severity', cell: ({ severity }) => badge(severity, severity === 'warning' ? 'busy' : 'bad') },
-  nameColumn('Name'),
-  { title: 'Finding', cell: ({ message }) => m('span.breakable', message) },
-];
+const findingView = ({ severity, name, message }) =>
+  m(
+    'li',
+    [badge(severity, severity === 'warning' ? 'busy' : 'bad'), ' ', m('strong', m('bdi', name))],
+    m('p', withCode(message)),
+  );
 
 /** @type {Column<any>[]} */
 const totalColumns = [
@@ -92,27 +124,48 @@ function totalsOf(totals) {
   return rows.length > 0 && table(totalColumns, rows);
 }
 
-const findingsOf = (findings) => findings.length > 0 && table(findingColumns, findings.slice(0, ROWS_MAX));
+const findingsOf = (findings) => findings.length > 0 && m('ul.findings', findings.slice(0, ROWS_MAX).map(findingView));
 
-/** A view of the rehearsal, which takes some seconds. */
-function startCheck(cluster, { name }) {
-  /** @type {() => any} */
-  let view = () => m('p', 'Checking the source…');
-  call(cluster, 'CheckMirror', { name, topics: null })
-    .then(({ findings, totals = [] }) => {
-      view = () => [totalsOf(totals), findingsOf(findings) || m('p', 'Nothing would block a promotion, or be lost.')];
-    })
-    .catch((error) => {
-      view = () => notice('bad', error.message);
-    })
-    .finally(m.redraw);
-  return () => view();
+/** The rehearsal takes some seconds. It is repeated after a refusal, and when the user asks for it. */
+function checkView(cluster, { name }, values) {
+  const load = () => call(cluster, 'CheckMirror', { name, topics: null });
+  const check = query(['mirror check', cluster, name, values.checks], load, Infinity);
+  if (!check.data && !check.error) return m('p', 'Checking the source…');
+  return [
+    loaded(check, ({ findings, totals = [] }) => [
+      findingsOf(findings) || m('p', 'Nothing would block a promotion, or be lost.'),
+      totalsOf(totals),
+    ]),
+    m(
+      'div',
+      button('Check again', () => values.checks++, { class: 'small' }),
+    ),
+  ];
+}
+
+const openControlDialog = (cluster, { name }, verb, action, text) =>
+  openDialog({
+    title: `${verb} ${name}`,
+    action: verb,
+    body: () => m('p', text),
+    submit: async () => {
+      await call(cluster, 'ControlMirror', { name, action });
+      return `${verb}d the mirror ${name}.`;
+    },
+  });
+
+function pauseButton(cluster, mirror) {
+  const control = (verb, action, text) => button(verb, () => openControlDialog(cluster, mirror, verb, action, text));
+  if (mirror.state === 'paused') return control('Resume', RESUME, 'Copying goes on where it has stopped.');
+  if (!['mirroring', 'failing'].includes(mirror.state)) return null;
+  return control('Pause', PAUSE, "Copying stops. Resume it before the source's retention deletes further records.");
 }
 
 const cancelPromotion = (cluster, { name }) =>
   openDialog({
     title: `Cancel the promotion of ${name}`,
     action: 'Go on copying',
+    dismiss: 'Keep promoting',
     body: () => m('p', 'The topics that are not writable yet are copied on.'),
     submit: async () => {
       await call(cluster, 'ControlMirror', { name, action: CANCEL });
@@ -121,8 +174,7 @@ const cancelPromotion = (cluster, { name }) =>
   });
 
 function openPromoteDialog(cluster, mirror) {
-  const values = { force: false, accepts: false };
-  const checkView = startCheck(cluster, mirror);
+  const values = { force: false, accepts: false, checks: 0 };
   openDialog({
     title: `Promote ${mirror.name}`,
     action: 'Promote now',
@@ -133,7 +185,7 @@ function openPromoteDialog(cluster, mirror) {
         'Stop the producers and consumers of the source first. Each topic becomes writable once it has no lag, and ' +
           'is not copied any more. This cannot be undone.',
       ),
-      checkView(),
+      checkView(cluster, mirror, values),
       checkbox(values, 'accepts', 'Accept what is not carried over', 'The warnings above name those items.'),
       checkbox(values, 'force', 'Do not wait for the source', 'Records that were not copied yet will be missing.'),
     ],
@@ -167,10 +219,15 @@ function problemsOf(mirror) {
   ];
 }
 
+const patternsView = (included, excluded) =>
+  m('span.mono', included.join(', '), excluded.length > 0 && ` except ${excluded.join(', ')}`);
+
 const factsBody = (rows) => m('.card-body.mirror-facts', facts(rows));
 
 function mirrorCard(cluster, mirror) {
   const problems = problemsOf(mirror);
+  const hasTopics = mirror.topics.length > 0;
+  const isIdle = mirror.state === 'mirroring' && !hasTopics && mirror.conflicts.length === 0;
   const stateColumn = { title: 'State', cell: stateOf };
   /** @type {Column<any>[]} */
   const problemColumns = [nameColumn('Problem'), stateColumn, reasonColumn];
@@ -183,24 +240,31 @@ function mirrorCard(cluster, mirror) {
     reasonColumn,
   ];
   return card(
-    [m('bdi', mirror.name), ' ', stateOf(mirror)],
+    [m('bdi', mirror.name), ' ', stateOf(mirror.state === 'mirroring' && !hasTopics ? { state: 'no topics' } : mirror)],
     [
       mirror.last_error && notice('bad', mirror.last_error),
-      mirror.warnings.map((warning) => notice('busy', warning)),
+      isIdle && notice('busy', NO_TOPICS),
+      mirror.warnings.map((warning) => notice('busy', withCode(warning))),
       factsBody([
         ['Source', m('span.mono.breakable', mirror.bootstrap_servers)],
+        ['Topics', patternsView(mirror.include_topics, mirror.exclude_topics)],
         ['Lag', mirror.topics.some(hidesLag) ? 'Unknown' : count(mirror.lag, 'offset')],
         ['Behind by', mirror.lag_ms >= 0 ? count(Math.floor(mirror.lag_ms / 1000), 'second') : 'Unknown'],
         ['Promotion', mirror.promotion || 'None'],
         ['Failed partitions', number(mirror.failed_partitions)],
         ['Groups', number(mirror.groups.length)],
       ]),
-      findingsOf(mirror.findings ?? []),
+      mirror.findings?.length > 0 && m('.card-body', findingsOf(mirror.findings)),
       problems.length > 0 && table(problemColumns, problems.slice(0, ROWS_MAX)),
       mirror.topics.length > 0 && pagedTable(topicColumns, mirror.topics),
     ],
     [
-      mirror.state !== 'promoted' && button('Promote', () => openPromoteDialog(cluster, mirror)),
+      pauseButton(cluster, mirror),
+      mirror.state !== 'promoted' &&
+        button('Promote', () => openPromoteDialog(cluster, mirror), {
+          disabled: !hasTopics,
+          title: hasTopics ? '' : 'The mirror has no topics, so nothing was copied.',
+        }),
       mirror.promotion === 'running' && button('Cancel promotion', () => cancelPromotion(cluster, mirror)),
       button('Delete', () => confirmMirrorDeletion(cluster, mirror)),
     ],

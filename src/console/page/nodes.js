@@ -3,7 +3,7 @@
 import { mskList, session, url } from './api.js';
 import { bytes, number } from './format.js';
 import { call, loadBrokers } from './kafka.js';
-import { query } from './state.js';
+import { isOutdated, query } from './state.js';
 
 const GIB = 2 ** 30;
 const DISK_WARNING = 0.85; // as brokers judge it
@@ -59,8 +59,11 @@ function loadNodes(cluster) {
   return cluster.clusterArn ? loadManagedNodes(cluster) : loadDevNodes(cluster);
 }
 
-export const nodesQuery = (cluster, everyMs = 700) =>
-  query(['nodes', cluster.clusterName], () => loadNodes(cluster), everyMs);
+/** Nodes whose state cannot be renewed are not said to serve. */
+export function nodesQuery(cluster) {
+  const nodes = query(['nodes', cluster.clusterName], () => loadNodes(cluster), 700);
+  return isOutdated(nodes) ? { ...nodes, data: nodes.data.map((node) => ({ ...node, state: 'UNKNOWN' })) } : nodes;
+}
 
 /** Undefined unless the cluster's settings have a volume size. */
 const volumeSizeGib = (cluster) => cluster.provisioned?.brokerNodeGroupInfo.storageInfo?.ebsStorageInfo?.volumeSize;

@@ -7,8 +7,8 @@ import { latestSample } from './charts.js';
 import { byteRate, bytes, compact, count, number, sum } from './format.js';
 import { groupBy, loadProblems } from './kafka.js';
 import { diskNote, diskView, nodesQuery } from './nodes.js';
-import { KEYSTORE_SETTINGS, LISTENERS, securityValues } from './security.js';
-import { local, query } from './state.js';
+import { CLIENTS, clientSettings, LISTENERS, securityValues } from './security.js';
+import { isOutdated, local, query } from './state.js';
 import { timelineView } from './timeline.js';
 import { topicsQuery } from './topics.js';
 import {
@@ -80,14 +80,26 @@ export function topologyCard(cluster, sample) {
       diskNote(cluster, sample),
     ]),
     [
-      nodes.data && m('span.muted', `${serving} of ${nodes.data.length} serving`),
+      nodes.data && !isOutdated(nodes) && m('span.muted', `${serving} of ${nodes.data.length} serving`),
       isChangeable(cluster) && button('Scale', () => openCountDialog(cluster), { class: 'small' }),
     ],
   );
 }
 
+function adviseClient(listener, client) {
+  if (client === 'java') {
+    return (
+      'To wait less for a host that has lost power, add request.timeout.ms=5000 and ' +
+      'socket.connection.setup.timeout.ms=5000. Slower requests are then sent again.'
+    );
+  }
+  if (listener === 'bootstrapBrokerStringSaslIam')
+    return "The client's OAuth callback must get its token from AWS's MSK IAM signer. kcat cannot do that.";
+  return ['Test them with ', m('code', 'kcat -F client.properties -L'), '. confluent-kafka takes the same settings.'];
+}
+
 function connectCard(cluster) {
-  const choice = local('connect', () => ({ listener: '' }));
+  const choice = local('connect', () => ({ listener: '', client: 'java' }));
   const strings = query(
     ['bootstrap', cluster.clusterName, cluster.state],
     async () =>
@@ -99,7 +111,9 @@ function connectCard(cluster) {
   const offered = Object.keys(LISTENERS).filter((name) => strings.data?.[name]);
   const chosen = offered.includes(choice.listener) ? choice.listener : offered[0];
   const zookeeper = cluster.provisioned?.zookeeperConnectString ?? cluster.provisioned?.zookeeperConnectStringTls;
-  const needsKeystore = chosen === 'bootstrapBrokerStringTls' && !securityValues(cluster.provisioned).anonymous;
+  const needsCertificate = chosen === 'bootstrapBrokerStringTls' && !securityValues(cluster.provisioned).anonymous;
+  const clients = Object.entries(CLIENTS).map(([name, { title }]) => [name, title]);
+  const chooseClient = (client) => Object.assign(choice, { client });
   const entry = (title, text) => m('.field.unwrapped', m('span.field-title', title), copyable(text));
   return card(
     'Connect',
@@ -110,19 +124,10 @@ function connectCard(cluster) {
         m(
           '.card-body.stack',
           entry('Bootstrap servers', all[chosen]),
-          entry(
-            'client.properties',
-            [
-              `bootstrap.servers=${all[chosen]}`,
-              ...LISTENERS[chosen].settings,
-              ...(needsKeystore ? KEYSTORE_SETTINGS : []),
-            ].join('\n'),
-          ),
-          m(
-            'p.hint',
-            'To wait less for a host that has lost power, add request.timeout.ms=5000 and ',
-            'socket.connection.setup.timeout.ms=5000. Slower requests are then sent again.',
-          ),
+          m('.toolbar.bare', m('span.field-title', 'Client'), segments(clients, choice.client, chooseClient)),
+          entry('client.properties', clientSettings(all[chosen], chosen, choice.client, needsCertificate)),
+          needsCertificate && m('p.hint', "client.pem contains the client's private key and its certificate."),
+          m('p.hint', adviseClient(chosen, choice.client)),
           chosen !== 'bootstrapBrokerString' &&
             m(
               'div',

@@ -9,7 +9,12 @@ import { query } from './state.js';
 
 const RESEND_BYTES = 256 << 10;
 // Where Kafka Connect, Spring and Kafka Streams note the topic of a record that has failed.
-const ORIGIN_HEADERS = ['__connect.errors.topic', 'kafka_dlt-original-topic', '__streams.errors.topic'];
+const ORIGIN_HEADERS = [
+  '__connect.errors.topic',
+  'kafka_dlt-original-topic',
+  'kafka_original-topic',
+  '__streams.errors.topic',
+];
 const DEAD_LETTER_SUFFIX = /[._-](dlq|dlt|dead[._-]?letters?)$/i;
 const BY_SUBJECT = 'subject:';
 const INTEGER_BITS = { long: 64, int: 32 };
@@ -48,24 +53,46 @@ async function encodeField(cluster, name, text, encoding, message) {
   return { hex };
 }
 
-function listSubjects(cluster) {
-  const registry = registryQuery(cluster).data;
-  return (registry?.exists && registry.mayDescribeCluster && subjectsQuery(cluster).data) || [];
+/**
+ * The registry's subjects; none if the cluster has no registry. `data` is undefined while they are not known.
+ * @returns {Query<string[]>}
+ */
+function findSubjects(cluster) {
+  const { data: registry, error } = registryQuery(cluster);
+  if (!registry) return { error };
+  if (!registry.exists) return { data: [] };
+  return registry.mayDescribeCluster ? subjectsQuery(cluster) : { error: new Error('Your access key may not use it.') };
 }
+
+const listSubjects = (cluster) => findSubjects(cluster).data ?? [];
 
 export function openProduceDialog(cluster, topic, partitions, onProduced) {
   const values = { key: '', value: '', keyEncoding: '', encoding: '', message: '', headers: '', partition: '' };
-  // Until one is chosen, it is the subject that Confluent's serializers would take, if that exists.
+  // Until one is chosen, it is the subject that Confluent's serializers would take, if that exists. Without the list of
+  // subjects there is no default, because text in a topic with a schema stops its consumers.
   const encodings = () => {
-    const own = (part) =>
-      listSubjects(cluster).includes(`${topic}-${part}`) ? `${BY_SUBJECT}${topic}-${part}` : 'text';
+    const { data: subjects, error } = findSubjects(cluster);
+    const own = (part) => {
+      if (subjects?.includes(`${topic}-${part}`)) return `${BY_SUBJECT}${topic}-${part}`;
+      return subjects && !error ? 'text' : '';
+    };
     return { keyEncoding: values.keyEncoding || own('key'), encoding: values.encoding || own('value') };
+  };
+  const obstacle = () => {
+    const { keyEncoding, encoding } = encodings();
+    if (encoding && (keyEncoding || !values.key)) return undefined;
+    const { error } = findSubjects(cluster);
+    const reason = error
+      ? `The schema registry cannot be read: ${error.message.replace(/\.?$/, '.')}`
+      : 'Asking for its schemas…';
+    return `It is not known whether this topic has a schema. ${reason} To write anyway, choose what the data is.`;
   };
   const chooser = (name, more) =>
     select(
       values,
       name,
       [
+        ...(encodings()[name] ? [] : [['', 'Choose…']]),
         ['text', 'Text'],
         ['hex', 'Hexadecimal'],
         ...Object.keys(INTEGER_BITS).map((type) => [type, PRIMITIVES[type]]),
@@ -77,6 +104,7 @@ export function openProduceDialog(cluster, topic, partitions, onProduced) {
   openDialog({
     title: 'Produce a record',
     action: 'Produce',
+    obstacle,
     body: () => [
       m(
         '.columns',
@@ -98,13 +126,12 @@ export function openProduceDialog(cluster, topic, partitions, onProduced) {
     ],
     submit: async () => {
       const { keyEncoding, encoding } = encodings();
-      const place = await sendRecord(cluster, topic, values.partition, {
+      const record = {
         key: values.key ? await encodeField(cluster, 'key', values.key, keyEncoding, '') : null,
         value: await encodeField(cluster, 'value', values.value, encoding, values.message),
         headers: parsePairs(values.headers).map(([key, text]) => ({ key, value: { text } })),
-      });
-      onProduced();
-      return `Produced to ${place}.`;
+      };
+      return `Produced to ${await sendRecord(cluster, topic, values.partition, record).finally(onProduced)}.`;
     },
   });
 }

@@ -6,6 +6,7 @@ import { byName, call } from './kafka.js';
 import { query } from './state.js';
 import { button, empty, icon, loaded, matchesSearch, pagedTable, searchBox } from './ui.js';
 
+const EXISTS = 'There is already a quota for this. Edit it in the list.';
 const MATCH_EXACT = 0;
 const MATCH_DEFAULT = 1;
 /** @type {Map<string, any>} */
@@ -43,6 +44,11 @@ const isOfAddress = (entity) => entity.some(({ entity_type: type }) => type === 
 const limitsFor = (entity) => LIMITS.filter(({ key }) => (key === 'connection_creation_rate') === isOfAddress(entity));
 const titleOf = (type) => ENTITY_TYPES.get(type)?.title ?? type;
 const entityText = (entity) => entity.map((part) => `${titleOf(part.entity_type)} ${part.entity_name ?? ''}`).join(' ');
+const searchText = (entity) =>
+  entityText(entity.map((part) => ({ ...part, entity_name: part.entity_name ?? 'Default' })));
+const isSameEntity = (a, b) =>
+  a.length === b.length &&
+  a.every((x) => b.some((y) => x.entity_type === y.entity_type && x.entity_name === y.entity_name));
 
 async function loadQuotas(cluster, components = []) {
   const { entries } = await call(cluster, 'DescribeClientQuotas', { components, strict: components.length > 0 });
@@ -56,7 +62,7 @@ async function loadQuotas(cluster, components = []) {
 
 /**
  * A name that is not valid UTF-8 reaches the page changed, and the gateway takes no NUL. A request with the changed
- * name would succeed for another entity, so the entity is looked up by that name first.
+ * name would succeed for another entity, so the entity is looked up by that name first. Resolves to its quota.
  */
 async function requireExisting(cluster, entity) {
   const components = entity.map(({ entity_type: type, entity_name: name }) => ({
@@ -65,10 +71,12 @@ async function requireExisting(cluster, entity) {
     match: name,
   }));
   const canBeSent = !entityText(entity).includes('\0');
-  if (canBeSent && (await loadQuotas(cluster, components)).length > 0) return;
+  const [quota] = canBeSent ? await loadQuotas(cluster, components) : [];
+  if (quota) return quota;
   throw new Error('This quota was removed, or its name contains bytes that the console cannot send.');
 }
 
+const quotasQuery = (cluster) => query(['quotas', cluster], () => loadQuotas(cluster));
 const alterQuota = (cluster, entity, ops) => call(cluster, 'AlterClientQuotas', { entries: [{ entity, ops }] });
 
 const entityView = (entity) =>
@@ -115,6 +123,7 @@ function openAddDialog(cluster) {
   const types = () => String(values.kind).split(' ');
   const entity = () =>
     types().map((type) => ({ entity_type: type, entity_name: isDefault(type) ? null : values[type] }));
+  const exists = (quotas) => quotas.some((quota) => isSameEntity(quota.entity, entity()));
   const nameFields = (type) => {
     const { title, others, hint } = ENTITY_TYPES.get(type);
     return [
@@ -125,6 +134,7 @@ function openAddDialog(cluster) {
   openDialog({
     title: 'Add a quota',
     action: 'Add',
+    obstacle: () => exists(quotasQuery(cluster).data ?? []) && EXISTS,
     body: () => [
       field('Applies to', select(values, 'kind', KINDS)),
       types().map(nameFields),
@@ -132,6 +142,7 @@ function openAddDialog(cluster) {
     ],
     ready: () => limitsFor(entity()).some(({ key }) => values[key] !== ''),
     submit: async () => {
+      if (exists(await loadQuotas(cluster).catch(() => []))) throw new Error(EXISTS);
       await alterQuota(cluster, entity(), changedLimits(entity(), before, values));
       return 'Saved the quota.';
     },
@@ -155,15 +166,15 @@ function openEditDialog(cluster, { entity, limits }) {
   });
 }
 
-function openRemoveDialog(cluster, { entity, limits }) {
+function openRemoveDialog(cluster, { entity }) {
   openDialog({
     title: 'Remove a quota',
     action: 'Remove',
     danger: true,
     body: () => [m('div', entityView(entity)), m('p', 'A default quota then applies, if there is one.')],
     submit: async () => {
+      const { limits } = await requireExisting(cluster, entity);
       const ops = [...limits.keys()].map((key) => ({ key, remove: true }));
-      await requireExisting(cluster, entity);
       await alterQuota(cluster, entity, ops);
       return 'Removed the quota.';
     },
@@ -176,7 +187,14 @@ const limitColumn = ({ key, title, format }) => ({
   cell: ({ limits }) => (limits.has(key) ? format(limits.get(key)) : NONE),
   sortBy: ({ limits }) => limits.get(key) ?? Infinity,
   numeric: true,
+  optional: true,
 });
+
+/** A phone has no room for a column of each limit. */
+const limitsView = (kinds, { limits }) =>
+  kinds
+    .filter(({ key }) => limits.has(key))
+    .map(({ key, title, format }) => m('.subtitle.on-phone', `${title}: ${format(limits.get(key))}`));
 
 /** Apache Kafka has more limits, such as controller_mutation_rate. They are listed under their keys. */
 function otherLimits(quotas) {
@@ -186,9 +204,14 @@ function otherLimits(quotas) {
 }
 
 /** @returns {Column<any>[]} */
-const columns = (cluster, quotas) => [
-  { title: 'Applies to', cell: ({ entity }) => entityView(entity), sortBy: (q) => entityText(q.entity), wide: true },
-  ...[...LIMITS, ...otherLimits(quotas)].map(limitColumn),
+const columns = (cluster, kinds) => [
+  {
+    title: 'Applies to',
+    cell: (quota) => [entityView(quota.entity), limitsView(kinds, quota)],
+    sortBy: (quota) => entityText(quota.entity),
+    wide: true,
+  },
+  ...kinds.map(limitColumn),
   {
     title: '',
     cell: (quota) =>
@@ -202,15 +225,14 @@ const columns = (cluster, quotas) => [
 
 export function quotasView(cluster) {
   const add = button([icon('plus'), 'Add quota'], () => openAddDialog(cluster), { class: 'primary' });
-  const load = () => loadQuotas(cluster);
   return m(
     'section.card',
     m('.toolbar', searchBox('Search quotas'), m('.actions', add)),
-    loaded(query(['quotas', cluster], load), (quotas) =>
+    loaded(quotasQuery(cluster), (quotas) =>
       quotas.length > 0
         ? pagedTable(
-            columns(cluster, quotas),
-            quotas.filter(({ entity }) => matchesSearch(entityText(entity))),
+            columns(cluster, [...LIMITS, ...otherLimits(quotas)]),
+            quotas.filter(({ entity }) => matchesSearch(searchText(entity))),
           )
         : empty('settings', 'No quotas', 'A quota limits the traffic of a user, a client id or an address.'),
     ),

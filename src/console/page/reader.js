@@ -11,6 +11,7 @@ import {
   listOffsets,
   loadPartitions,
   loadTopic,
+  loadTopicId,
   partitionKey,
   repeatable,
   retrying,
@@ -22,6 +23,7 @@ const PAGE_RECORDS = 50;
 const KEPT_WHILE_TAILING = 200;
 const PREVIEW_BYTES = 512;
 const SAMPLE_BYTES = 100;
+const FIRST_SEARCH_WINDOW = 500; // as many records as one response has
 const SEARCH_WINDOW = 20000;
 const WINDOW_MAX = 1 << 30;
 const FETCH_BYTES = 1 << 20;
@@ -154,6 +156,7 @@ export class Reader {
   unsearched = 0; // of those, since they could not be decoded
   unsearchedReason = '';
   skipped = 0;
+  wanted = 0; // records of the pages that were asked for
   busy = false;
   stopped = false;
 
@@ -173,6 +176,14 @@ export class Reader {
     return Boolean(this.cursors?.every((cursor) => cursor.done && cursor.buffer.length === 0));
   }
 
+  /** What an unfinished search has found and cannot place yet, because another partition may have matches before it. */
+  get unplaced() {
+    if (!this.searching || this.records.length >= this.wanted) return [];
+    const found = (this.cursors ?? []).flatMap(({ buffer }) => buffer.slice(0, PAGE_RECORDS));
+    const sign = this.backwards ? -1 : 1;
+    return found.sort((a, b) => sign * (a.timestamp - b.timestamp)).slice(0, PAGE_RECORDS);
+  }
+
   get leastWindow() {
     return this.searching ? SEARCH_WINDOW : this.share;
   }
@@ -190,13 +201,15 @@ export class Reader {
 
   async open() {
     const { from, at } = this.selection;
+    this.topicId = await loadTopicId(this.cluster, this.topic).catch(() => undefined);
     const partitions = await this.loadPartitions(OPEN_RETRY_MS);
     const byTime = from === 'time' ? await listOffsets(this.cluster, partitions, at) : new Map();
     this.tails = new Map(partitions.map(({ partition, end }) => [partition, end]));
     return partitions.map((p) => {
       const timed = byTime.get(partitionKey(p)) ?? -1;
       const next = { oldest: p.start, offset: Math.max(at, p.start), time: timed < 0 ? p.end : timed }[from] ?? p.end;
-      const window = { window: this.leastWindow, windowStart: p.end, scanned: 0, denseAt: -1 };
+      const first = this.searching ? FIRST_SEARCH_WINDOW : this.share;
+      const window = { window: first, windowStart: p.end, scanned: 0, denseAt: -1 };
       return this.settle({ ...p, ...window, next, buffer: [], pending: [] });
     });
   }
@@ -224,7 +237,9 @@ export class Reader {
       cursor.buffer.push(...cursor.pending.splice(0));
     } else if (cursor.next >= cursor.end) {
       const sparse = this.searching ? cursor.scanned === 0 : cursor.pending.length === 0;
-      if (sparse && cursor.windowStart < cursor.end) cursor.window = Math.min(4 * cursor.window, WINDOW_MAX);
+      const isShort = this.searching && cursor.pending.length < this.share && cursor.window < SEARCH_WINDOW;
+      if (cursor.windowStart < cursor.end && (sparse || isShort))
+        cursor.window = Math.min(4 * cursor.window, sparse ? WINDOW_MAX : SEARCH_WINDOW);
       cursor.buffer = cursor.buffer.concat(cursor.pending.splice(0).reverse());
       cursor.end = cursor.windowStart;
       this.openWindow(cursor);
@@ -255,11 +270,11 @@ export class Reader {
     }
   }
 
-  /** Takes records in order for as long as no partition could still have an earlier one. A search takes all. */
+  /** Takes records in order for as long as no partition could still have an earlier one. */
   merge(cursors, wanted) {
     const sign = this.backwards ? -1 : 1;
     while (this.records.length < wanted) {
-      if (!this.searching && cursors.some((cursor) => !cursor.done && cursor.buffer.length === 0)) return;
+      if (cursors.some((cursor) => !cursor.done && cursor.buffer.length === 0)) return;
       const ready = cursors.filter((cursor) => cursor.buffer.length > 0);
       if (ready.length === 0) return;
       const first = ready.reduce((a, b) => (sign * (b.buffer[0].timestamp - a.buffer[0].timestamp) < 0 ? b : a));
@@ -278,7 +293,7 @@ export class Reader {
   loadPage() {
     return this.run(async () => {
       const cursors = (this.cursors ??= await this.open());
-      const wanted = this.records.length + PAGE_RECORDS;
+      const wanted = (this.wanted = this.records.length + PAGE_RECORDS);
       for (this.merge(cursors, wanted); this.records.length < wanted && !this.finished && !this.stopped;) {
         const hungry = cursors.filter((cursor) => !cursor.done && cursor.buffer.length === 0);
         await this.advance(hungry);
@@ -289,14 +304,25 @@ export class Reader {
     });
   }
 
+  /** Drops the records that were deleted, by themselves or with their topic. */
+  async forgetDeleted(partitions) {
+    const topicId = await loadTopicId(this.cluster, this.topic);
+    if (this.topicId && topicId !== this.topicId) Object.assign(this, { records: [], tails: new Map(), cursors: [] });
+    this.topicId = topicId;
+    const starts = new Map(partitions.map(({ partition, start }) => [partition, start]));
+    this.records = this.records.filter(({ partition, offset }) => !(offset < starts.get(partition)));
+  }
+
   /** Puts the records that have arrived in front. If more arrive than can be shown, only the newest are read. */
   loadNew() {
     return this.run(async () => {
-      const tails = this.tails ?? new Map();
       const window = this.searching ? SEARCH_WINDOW : (this.share ?? 0);
       this.problems.clear();
-      const cursors = (await this.loadPartitions()).map((p) => {
-        const seen = Math.max(tails.get(p.partition) ?? p.end, p.start);
+      const partitions = await this.loadPartitions();
+      await this.forgetDeleted(partitions);
+      const tails = (this.tails ??= new Map());
+      const cursors = partitions.map((p) => {
+        const seen = Math.max(tails.get(p.partition) ?? 0, p.start);
         this.skipped += countFrom({ ...p, end: p.end - window }, seen);
         return { ...p, next: Math.max(seen, p.end - window), pending: [] };
       });

@@ -1,6 +1,6 @@
 // A topic's records: browsing, searching, tailing and downloading.
 
-import { bytes, count, fromHex, number, PRIMITIVES, timestamp } from './format.js';
+import { bytes, count, fromHex, number, PRIMITIVES, timestamp, timeZone } from './format.js';
 import { input, select } from './forms.js';
 import { highlightJson } from './highlight.js';
 import { openResendDialog } from './produce.js';
@@ -27,6 +27,7 @@ const TAIL_INTERVAL_MS = 700;
 const DETAIL_BYTES = 64 << 10;
 const DOWNLOAD_BYTES = 16 << 20;
 const DUMP_BYTES = 4096;
+const HEX_PREVIEW_BYTES = 64;
 const PRIMITIVE_BYTES_MAX = 16;
 const FORM_FIELDS = ['from', 'at', 'partition', 'match', 'q', 'aborted', 'keys', 'values'];
 const PLACEHOLDERS = { header: 'name or name=value', filter: 'value.total > 100 and headers.source == "shop"' };
@@ -36,9 +37,22 @@ const TRANSACTIONS = {
   pending: 'Its transaction, or an earlier one, is still open, so consumers with read_committed do not get it yet.',
 };
 
+/** The URL has its time in UTC, so that a link shows the same records in every time zone. The form has local time. */
+function formOfUrl() {
+  const form = Object.fromEntries(FORM_FIELDS.map((name) => [name, parameter(name)]));
+  const time = Date.parse(/(Z|[+-]\d\d:\d\d)$/.test(form.at) ? form.at : `${form.at}Z`);
+  if (form.from === 'time' && time >= 0) form.at = timestamp(time).replace(' ', 'T').replace('.000', '');
+  return form;
+}
+
+function storeFormInUrl(form) {
+  const time = form.from === 'time' ? Date.parse(form.at) : NaN;
+  setParameters({ ...form, at: Number.isNaN(time) ? form.at : new Date(time).toISOString() });
+}
+
 const browser = () =>
   local('records', () => ({
-    form: Object.fromEntries(FORM_FIELDS.map((name) => [name, parameter(name)])),
+    form: formOfUrl(),
     reader: /** @type {Reader | undefined} */ (undefined),
     tailing: false,
     expanded: '',
@@ -72,8 +86,9 @@ export function preview(data) {
   if (data.decoded !== undefined) return m('bdi', data.decoded, data.decodedTruncated && '…');
   if (data.reason) return [m('span.chip.failed', 'not decoded'), ' ', data.reason];
   if (data.glueVersion) return [m('span.chip', 'AWS Glue'), ` schema version ${data.glueVersion}`];
-  if (data.hex !== undefined) return [m('span.chip', 'binary'), ' ', data.hex.slice(0, 128).replace(/../g, '$& ')];
-  return m('bdi', data.text, data.truncated && '…');
+  if (data.hex === undefined) return m('bdi', data.text, data.truncated && '…');
+  const start = data.hex.slice(0, 2 * HEX_PREVIEW_BYTES).replace(/../g, '$& ');
+  return [m('span.chip', 'binary'), ' ', start, data.size > HEX_PREVIEW_BYTES && `… (${count(data.size, 'byte')})`];
 }
 
 async function download(cluster, topic, record, part) {
@@ -101,12 +116,15 @@ function formatLine(topic, record) {
   return `${plain.slice(0, -1)}${decoded('key', key)}${decoded('value', value)}}\n`;
 }
 
-/** The list has only the start of large records, so those are read again. */
+/**
+ * In the order of the log, since a replay of the file must not put a value after its tombstone. The list has only the
+ * start of large records, so those are read again.
+ */
 async function downloadAll(cluster, topic, partitions, records) {
   const state = browser();
   const lines = [];
   try {
-    for (const shown of records) {
+    for (const shown of records.sort((a, b) => a.partition - b.partition || a.offset - b.offset)) {
       state.saved = lines.length;
       m.redraw();
       const options = { ...givenSchemas(cluster, topic), bytesMax: DOWNLOAD_BYTES };
@@ -172,7 +190,12 @@ function detailView(cluster, topic, { partition, offset }) {
         ),
       m(
         '.toolbar.bare',
-        m('span.muted', `Compression: ${record.compression}. `, TRANSACTIONS[record.transaction]),
+        m(
+          'span.muted',
+          `Partition ${partition}, offset ${number(offset)}, at ${timestamp(record.timestamp)} in ${timeZone()}. `,
+          `Compression: ${record.compression}. `,
+          TRANSACTIONS[record.transaction],
+        ),
         m(
           '.actions',
           button('Send again', () => openResendDialog(cluster, topic, record, reloadRecords), { class: 'small' }),
@@ -224,14 +247,27 @@ function restart() {
   const state = browser();
   if (state.reader) state.reader.stopped = true;
   if (state.form.from) state.tailing = false;
-  setParameters(state.form);
+  storeFormInUrl(state.form);
   state.reader = undefined;
+}
+
+function parseStart({ from, at }) {
+  if (at === '' || !['time', 'offset'].includes(from)) return 0;
+  return from === 'time' ? Math.max(0, Date.parse(at)) : Number(at);
+}
+
+/** Why the form selects nothing, or undefined. */
+function findMistake(form, partitions) {
+  const start = parseStart(form);
+  if (!Number.isSafeInteger(start) || start < 0) return `"${form.at}" is not a valid ${form.from}.`;
+  if (form.partition === '' || partitions.some((p) => String(p.partition) === form.partition)) return undefined;
+  return `The topic has no partition ${form.partition}.`;
 }
 
 function openReader(cluster, topic, form) {
   const reader = new Reader(cluster, topic, {
     from: form.from || 'newest',
-    at: Math.max(0, (form.from === 'time' ? Date.parse(form.at) : parseInt(form.at, 10)) || 0),
+    at: parseStart(form),
     partition: form.partition === '' ? undefined : Number(form.partition),
     filter: {
       [['key', 'header', 'filter'].includes(form.match) ? form.match : 'contains']: form.q || undefined,
@@ -260,7 +296,7 @@ function toolbar(cluster, topic, partitions) {
       restart();
     },
   });
-  const placeholder = PLACEHOLDERS[form.match] ?? 'Search records';
+  const placeholder = PLACEHOLDERS[form.match] ?? 'Text, case-sensitive';
   const offersSchema =
     Object.values(givenSchemas(cluster, topic)).some(Boolean) ||
     state.reader?.unsearched ||
@@ -295,7 +331,10 @@ function toolbar(cluster, topic, partitions) {
     ),
     form.from === 'offset' &&
       input(form, 'at', { type: 'number', min: 0, placeholder: '0', ...applying('at', 'Offset') }),
-    form.from === 'time' && input(form, 'at', { type: 'datetime-local', step: 1, ...applying('at', 'Time') }),
+    form.from === 'time' && [
+      input(form, 'at', { type: 'datetime-local', step: 1, ...applying('at', 'Time') }),
+      m('span.hint', timeZone()),
+    ],
     select(
       form,
       'partition',
@@ -342,14 +381,15 @@ function toolbar(cluster, topic, partitions) {
 
 function statusView(reader, tailing, partitions) {
   const { saved } = browser();
-  const save = () => downloadAll(reader.cluster, reader.topic, partitions, [...reader.records]);
-  const read = count(reader.records.length, 'record') + (reader.searching ? ` found in ${number(reader.scanned)}` : '');
+  const save = () => downloadAll(reader.cluster, reader.topic, partitions, [...reader.records, ...reader.unplaced]);
+  const listed = reader.records.length + reader.unplaced.length;
+  const read = count(listed, 'record') + (reader.searching ? ` found in ${number(reader.scanned)}` : '');
   if (tailing) {
     return m(
       'footer.pager',
       m(
         'span',
-        badge('Live', 'good'),
+        reader.problems.size > 0 ? badge('Interrupted', 'bad') : badge('Live', 'good'),
         ` ${read}`,
         reader.skipped > 0 && `. ${number(reader.skipped)} more arrived too fast to be shown.`,
       ),
@@ -360,7 +400,7 @@ function statusView(reader, tailing, partitions) {
     m('span', reader.busy ? `Reading… ${read}` : read),
     m(
       '.actions',
-      reader.records.length > 0 &&
+      listed > 0 &&
         button(saved < 0 ? 'Download these' : `Reading ${number(saved + 1)}…`, save, { disabled: saved >= 0 }),
       reader.busy
         ? button('Stop', () => {
@@ -377,27 +417,35 @@ const describeUnsearched = ({ unsearched, unsearchedReason }) =>
 function describeNothing(reader, tailing, form) {
   if (tailing) return ['Waiting for records', 'They appear here as they arrive.'];
   if (reader.unsearched > 0 || reader.problems.size > 0) return ['Nothing was found', 'Not all records could be read.'];
-  if (reader.searching || form.from) return ['No records', 'No record matches this selection.'];
+  if (reader.searching) return ['No records', 'No record matches this selection. The search is case-sensitive.'];
+  if (form.from) return ['No records', 'No record matches this selection.'];
+  if (form.partition !== '') return ['No records', `Partition ${form.partition} is empty.`];
   return ['No records', 'Produce one, or tail the topic to see records as they arrive.'];
 }
 
 export function recordsView(cluster, topic, partitions) {
   const state = browser();
+  const mistake = findMistake(state.form, partitions);
+  if (mistake) return m('section.card', toolbar(cluster, topic, partitions), notice('bad', mistake));
   const reader = (state.reader ??= openReader(cluster, topic, state.form));
   const { tailing } = state;
   if (tailing) query(['tail', cluster, topic], () => reader.loadNew(), TAIL_INTERVAL_MS);
+  const unplaced = tailing ? [] : reader.unplaced;
+  const listed = [...reader.records, ...unplaced];
   const nothing = describeNothing(reader, tailing, state.form);
   return m(
     'section.card',
     {
       onremove: () => {
         reader.stopped = true;
+        state.reader = undefined; // The topic may have been deleted.
       },
     },
     toolbar(cluster, topic, partitions),
     [...reader.problems].slice(0, 3).map((problem) => notice('bad', problem)),
     reader.unsearched > 0 && notice('bad', describeUnsearched(reader)),
-    reader.records.length > 0
+    unplaced.length > 0 && notice('busy', 'The search is not complete, so matches between these may be missing.'),
+    listed.length > 0
       ? m(
           '.scroll',
           m(
@@ -412,7 +460,7 @@ export function recordsView(cluster, topic, partitions) {
             ),
             m(
               'tbody',
-              reader.records.map((record) => recordRows(cluster, topic, record)),
+              listed.map((record) => recordRows(cluster, topic, record)),
             ),
           ),
         )

@@ -1,16 +1,33 @@
 // Restores of single topics: the deleted topics, a topic's restore points, and the restores that the cluster runs.
 
 import { url } from './api.js';
-import { ago, bytes, count, duration, timestamp } from './format.js';
-import { checkbox, field, input, openDialog, select } from './forms.js';
+import { ago, bytes, count, duration, endOfSecond, timestamp } from './format.js';
+import { checkbox, field, input, openDialog, select, timeField } from './forms.js';
 import { call } from './kafka.js';
 import { registryQuery } from './schemas.js';
-import { local, navigate, query } from './state.js';
-import { badge, button, card, empty, facts, link, loaded, notice, relativeTime, table } from './ui.js';
+import { isOutdated, local, navigate, query } from './state.js';
+import { inConsoleTerms } from './terms.js';
+import {
+  badge,
+  button,
+  card,
+  empty,
+  facts,
+  iconButton,
+  link,
+  loaded,
+  notice,
+  relativeTime,
+  table,
+  withCode,
+} from './ui.js';
 
 const ENDED_SHOWN_MS = 3600000;
 const ONCE_MS = 1e9;
-const CLIENTS_REFRESH_MS = 10000;
+const CLIENTS_REFRESH_MS = 5000;
+const NAME_CHARS_MAX = 249;
+const DISMISSED_ITEM = 'moldau-dismissed-restores';
+const DISMISSED_MAX = 100;
 const TONES = { running: 'busy', retrying: 'bad', done: 'good', failed: 'bad', cancelled: 'idle' };
 const TITLES = { running: 'Running', retrying: 'Retrying', done: 'Done', failed: 'Failed', cancelled: 'Cancelled' };
 
@@ -49,6 +66,19 @@ function planQuery(cluster, topic, atMs) {
   return query(['restore plan', cluster, topic, atMs], load, ONCE_MS);
 }
 
+const messageView = ({ message }) => withCode(inConsoleTerms(message));
+
+/** All that the command prints before it asks for a confirmation. */
+const differencesView = ({ differences }) =>
+  differences.length > 0 &&
+  notice(
+    'busy',
+    m(
+      'ul.differences',
+      differences.map((difference) => m('li', messageView(difference))),
+    ),
+  );
+
 function planView(report) {
   const topic = report.topics.find(({ is_selected }) => is_selected);
   const size = bytes(topic.bytes + topic.tiered_bytes);
@@ -56,34 +86,32 @@ function planView(report) {
     facts([
       ['Restore point', [seconds(report.time_ms), m('span.muted', ` · ${utc(report.time_ms)}`)]],
       ['Records', `${count(topic.offsets, 'offset')} in ${count(topic.partitions, 'partition')}, ${size}`],
-      topic.deleted_ms > 0 && ['Deleted', `${seconds(topic.deleted_ms)}; this is its last state`],
+      topic.deleted_ms > 0 && ['Of', `the topic that was deleted at ${seconds(topic.deleted_ms)}`],
     ]),
-    report.differences
-      .filter(({ kind }) => kind !== 'retention_paused')
-      .map(({ message }) => notice('busy', message)),
     report.faults.length > 0 && notice('bad', report.faults[0].message),
   ];
 }
 
 /** @type {Column<any>[]} */
 const CLIENT_COLUMNS = [
-  { title: 'Client', cell: (c) => c.client_id },
+  { title: 'Client', cell: (c) => c.client_id, wide: true },
   { title: 'Address', cell: (c) => c.address },
-  { title: 'Software', cell: (c) => c.software || 'Unknown' },
+  { title: 'Software', cell: (c) => c.software || 'Unknown', optional: true },
 ];
 
-/** Who uses the topic, and what stands in the way of taking it back. */
-function takeBackView(cluster, topic, atMs) {
+/** Also who uses the topic, and what stands in the way of rolling it back. */
+function rollbackQuery(cluster, topic, atMs) {
   const request = { topic, name: topic, taken_back: topic, at_ms: atMs ?? 0, means_deleted: atMs === undefined };
   const load = async () => (await call(cluster, 'PlanTakeBack', request)).report;
-  return loaded(query(['take-back plan', cluster, topic, atMs], load, CLIENTS_REFRESH_MS), (report) => [
-    notice('busy', `Every client of ${topic} has to be restarted. Stop them now, and start them when it is done.`),
-    report.clients.length > 0 && table(CLIENT_COLUMNS, report.clients),
-    (report.has_more_clients || !report.lists_clients) && m('p.muted', 'The brokers could not list all clients.'),
-    report.differences.filter(({ kind }) => kind === 'clients_fail').map(({ message }) => notice('busy', message)),
-    report.obstacles.map(({ message }) => notice('bad', message)),
-  ]);
+  return query(['take-back plan', cluster, topic, atMs], load, CLIENTS_REFRESH_MS);
 }
+
+const rollbackView = (topic, report) => [
+  notice('busy', `Every client of ${topic} has to be restarted. Stop them now, and start them when it is done.`),
+  report.clients.length > 0 && table(CLIENT_COLUMNS, report.clients),
+  (report.has_more_clients || !report.lists_clients) && m('p.muted', 'The brokers could not list all clients.'),
+  differencesView(report),
+];
 
 async function startRestore(cluster, topic, atMs, values) {
   const name = values.mode === 'copy' ? values.name : topic;
@@ -102,13 +130,18 @@ async function startRestore(cluster, topic, atMs, values) {
 
 /** `exists`: the cluster has a topic of that name. */
 function openRestoreDialog(cluster, topic, exists, atMs) {
-  const values = { mode: exists ? 'copy' : 'same', name: `copy-of-${topic}`, keptName: '', acceptLoss: false };
-  const names = { maxlength: 249, pattern: '[a-zA-Z0-9._\\-]+' };
+  const name = `copy-of-${topic}`.slice(0, NAME_CHARS_MAX);
+  const values = { mode: exists ? 'copy' : 'same', name, keptName: '', acceptLoss: false };
+  const names = { maxlength: NAME_CHARS_MAX, pattern: '[a-zA-Z0-9._\\-]+' };
   const modes = [exists ? ['back', `Take ${topic} back`] : ['same', 'Under its name'], ['copy', 'As a copy']];
   const report = () => planQuery(cluster, topic, atMs).data;
+  const rollback = () => rollbackQuery(cluster, topic, atMs);
+  const isPlanned = () => values.mode !== 'back' || (rollback().data !== undefined && !isOutdated(rollback()));
+  const obstacles = () => (values.mode === 'back' && rollback().data?.obstacles) || [];
   openDialog({
     title: `Restore ${topic}`,
     action: 'Restore',
+    obstacle: () => obstacles().length > 0 && obstacles().map((obstacle) => m('p', messageView(obstacle))),
     body: () => [
       loaded(planQuery(cluster, topic, atMs), planView),
       field(
@@ -122,11 +155,12 @@ function openRestoreDialog(cluster, topic, exists, atMs) {
           'Keep the present topic as',
           input(values, 'keptName', { placeholder: `${topic}-before-restore`, ...names }),
         ),
-        takeBackView(cluster, topic, atMs),
+        loaded(rollback(), (planned) => rollbackView(topic, planned)),
       ],
+      values.mode !== 'back' && report() && differencesView(report()),
       report()?.loses_records && checkbox(values, 'acceptLoss', 'Accept the loss', 'All other records are restored.'),
     ],
-    ready: () => report() !== undefined && (values.acceptLoss || !report().loses_records),
+    ready: () => report() !== undefined && isPlanned() && (values.acceptLoss || !report().loses_records),
     submit: () => startRestore(cluster, topic, atMs === undefined ? undefined : report().time_ms, values),
   });
 }
@@ -137,6 +171,7 @@ function confirmCancellation(cluster, { name, kept_name }) {
   openDialog({
     title: `Cancel the restore of ${name}`,
     action: 'Cancel the restore',
+    dismiss: 'Let it go on',
     danger: true,
     body: () => m('p', `The unfinished topic is removed.${kept_name ? ' The present one stays as it is.' : ''}`),
     submit: async () => {
@@ -155,18 +190,28 @@ function outcomeView(cluster, { name, kept_name, ended_ms }) {
     `As of ${seconds(report.time_ms)}, with ${count(offsets, 'offset')}.`,
     kept_name && [' What it had before is in ', link(url`/clusters/${cluster}/topics/${kept_name}`, kept_name), '.'],
     report.clients.map(({ client_id, address }) => m('.subtitle', `Restart the client ${client_id} at ${address}.`)),
-    report.differences.filter(({ kind }) => kind !== 'retention_paused').map(({ message }) => m('.subtitle', message)),
+    report.differences.length > 0 && m('details', m('summary.subtitle', 'What has changed'), differencesView(report)),
   ];
 }
 
 function detailView(cluster, restore) {
   if (restore.state === 'done') return outcomeView(cluster, restore);
-  return restore.problem ? [restore.problem, m('.subtitle', restore.hint)] : restore.progress;
+  return restore.problem
+    ? [restore.problem, m('.subtitle', withCode(inConsoleTerms(restore.hint ?? '')))]
+    : restore.progress;
 }
 
+const listDismissed = () => localStorage.getItem(DISMISSED_ITEM)?.split(' ') ?? [];
+
 export function restoresCard(cluster) {
+  const idOf = ({ name, began_ms }) => `${name}@${began_ms}`;
+  const dismiss = (restore) =>
+    iconButton('cross', `Dismiss the restore of ${restore.name}`, () =>
+      localStorage.setItem(DISMISSED_ITEM, [idOf(restore), ...listDismissed()].slice(0, DISMISSED_MAX).join(' ')),
+    );
   const restores = ((backupOf(cluster) && restoresQuery(cluster).data) || [])
     .filter((restore) => restore.name && (isRunning(restore) || Date.now() - restore.ended_ms < ENDED_SHOWN_MS))
+    .filter((restore) => !listDismissed().includes(idOf(restore)))
     .sort((a, b) => b.began_ms - a.began_ms);
   const cancel = (restore) =>
     button('Cancel', () => confirmCancellation(cluster, restore), {
@@ -175,11 +220,11 @@ export function restoresCard(cluster) {
     });
   /** @type {Column<any>[]} */
   const columns = [
-    { title: 'Topic', cell: (r) => r.name },
+    { title: 'Topic', cell: (r) => m('.wrapped', r.name) },
     { title: 'State', cell: (r) => badge(TITLES[r.state], TONES[r.state]) },
     { title: 'Detail', cell: (r) => detailView(cluster, r), wide: true },
     { title: 'Began', cell: (r) => relativeTime(r.began_ms), numeric: true, optional: true },
-    { title: '', cell: (r) => isRunning(r) && cancel(r) },
+    { title: '', cell: (r) => (isRunning(r) ? cancel(r) : dismiss(r)) },
   ];
   return restores.length > 0 && m('.restores', card('Restores', table(columns, restores)));
 }
@@ -259,18 +304,18 @@ function pointsView(cluster, topic, { points, total }) {
   if (points.length === 0) return empty('reload', 'No restore point yet', 'The next one will have this topic.');
   /** @type {{ time?: number, settled?: number, typed: string }} */
   const choice = local('restore point', () => ({ typed: '' }));
-  const atMs = Math.floor(choice.settled ?? points[points.length - 1].time_ms);
+  const atMs = Math.min(Math.floor(choice.settled ?? Infinity), points[points.length - 1].time_ms);
   const type = (event) => {
     choice.typed = event.target.value;
-    choice.time = choice.settled = new Date(choice.typed).getTime() || undefined;
+    choice.time = choice.settled = endOfSecond(choice.typed);
   };
   const plan = planQuery(cluster, topic, atMs);
   return m(
     '.card-body.stack',
     m('p.muted', `The backup has ${count(total, 'restore point')} of this topic. Choose a time.`),
     timeLine(points, choice),
-    m('.columns', field('As it was at', input(choice, 'typed', { type: 'datetime-local', step: 1, onchange: type }))),
-    loaded(plan, planView),
+    m('.columns', timeField('As it was at', choice, 'typed', { onchange: type })),
+    loaded(plan, (report) => [planView(report), differencesView(report)]),
     m(
       'div',
       button('Restore this point', () => openRestoreDialog(cluster, topic, true, atMs), {

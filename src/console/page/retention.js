@@ -1,16 +1,24 @@
 // What a topic keeps: its record count and its retention as people read them, and their columns in the list of topics.
 
-import { bytes, duration, NONE, number } from './format.js';
+import { bytes, duration, NONE, number, timestamp, toMilliseconds } from './format.js';
 import { countRecords, groupBy, loadOffsetRanges, send } from './kafka.js';
 
 const NEVER = '9223372036854775807';
 const TOPICS_IN_REQUEST = 200;
 const SETTINGS = ['cleanup.policy', 'retention.ms', 'retention.bytes'];
 
+const isPointInTime = (name) => name.endsWith('.until.ms');
+export const isDuration = (name) => name.endsWith('.ms') && !isPointInTime(name);
+
+/** The value that the brokers take for what the user has typed. */
+export const parseValue = (name, text) => (isDuration(name) ? toMilliseconds(text) : text);
+
 /** "604800000" of retention.ms as "7 d". */
 export function explainValue({ name, value }) {
+  if (name === 'cleanup.policy' && value === '') return 'no record is ever deleted or compacted';
   if (value === NEVER || (value === '-1' && name.startsWith('retention.'))) return 'unlimited';
   if (!(Number(value) >= 1000)) return '';
+  if (isPointInTime(name)) return timestamp(Number(value)).slice(0, -4);
   return name.endsWith('.ms') ? duration(Number(value)) : name.endsWith('.bytes') ? bytes(Number(value)) : '';
 }
 

@@ -5,35 +5,57 @@ import { checkbox, field, select } from './forms.js';
 import { query } from './state.js';
 
 const ENCRYPTIONS = { TLS: 'TLS', TLS_PLAINTEXT: 'TLS and plaintext', PLAINTEXT: 'Plaintext' };
-const TRUST = ['ssl.truststore.type=PEM', 'ssl.truststore.location=ca.pem'];
 
-/** By the members of GetBootstrapBrokers; the settings are those of the Java client. */
+/** By the members of GetBootstrapBrokers. `java` and `librdkafka` are the settings with which these clients log in. */
 export const LISTENERS = {
   bootstrapBrokerStringSaslIam: {
     title: 'IAM',
-    settings: [
-      'security.protocol=SASL_SSL',
-      ...TRUST,
+    protocol: 'SASL_SSL',
+    java: [
       'sasl.mechanism=AWS_MSK_IAM',
       'sasl.jaas.config=software.amazon.msk.auth.iam.IAMLoginModule required;',
       'sasl.client.callback.handler.class=software.amazon.msk.auth.iam.IAMClientCallbackHandler',
     ],
+    librdkafka: ['sasl.mechanism=OAUTHBEARER'],
   },
   bootstrapBrokerStringSaslScram: {
     title: 'SCRAM',
-    settings: [
-      'security.protocol=SASL_SSL',
-      ...TRUST,
+    protocol: 'SASL_SSL',
+    java: [
       'sasl.mechanism=SCRAM-SHA-512',
       'sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required ' +
         'username="USER" password="PASSWORD";',
     ],
+    librdkafka: ['sasl.mechanism=SCRAM-SHA-512', 'sasl.username=USER', 'sasl.password=PASSWORD'],
   },
-  bootstrapBrokerStringTls: { title: 'TLS', settings: ['security.protocol=SSL', ...TRUST] },
-  bootstrapBrokerString: { title: 'Plaintext', settings: ['security.protocol=PLAINTEXT'] },
+  bootstrapBrokerStringTls: { title: 'TLS', protocol: 'SSL', java: [], librdkafka: [] },
+  bootstrapBrokerString: { title: 'Plaintext', protocol: 'PLAINTEXT', java: [], librdkafka: [] },
 };
 
-export const KEYSTORE_SETTINGS = ['ssl.keystore.type=PEM', 'ssl.keystore.location=client.pem'];
+export const CLIENTS = {
+  java: {
+    title: 'Java',
+    trust: ['ssl.truststore.type=PEM', 'ssl.truststore.location=ca.pem'],
+    certificate: ['ssl.keystore.type=PEM', 'ssl.keystore.location=client.pem'],
+  },
+  librdkafka: {
+    title: 'kcat and librdkafka',
+    trust: ['ssl.ca.location=ca.pem'],
+    certificate: ['ssl.certificate.location=client.pem', 'ssl.key.location=client.pem'],
+  },
+};
+
+/** The text of client.properties. `listener` and `client` are keys of the tables above. */
+export function clientSettings(servers, listener, client, needsCertificate) {
+  const { protocol, [client]: own } = LISTENERS[listener];
+  return [
+    `bootstrap.servers=${servers}`,
+    `security.protocol=${protocol}`,
+    ...(protocol === 'PLAINTEXT' ? [] : CLIENTS[client].trust),
+    ...own,
+    ...(needsCertificate ? CLIENTS[client].certificate : []),
+  ].join('\n');
+}
 
 /** The form's values for a cluster's spec; for an empty one, MSK's defaults. */
 export function securityValues(spec) {

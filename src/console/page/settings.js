@@ -21,6 +21,8 @@ import {
   openVersionDialog,
 } from './updates.js';
 
+const NAME_CHARS_MAX = 64;
+
 function openTagsDialog(cluster) {
   const old = cluster.tags ?? {};
   const values = {
@@ -83,7 +85,8 @@ function restoreRow({ clusterName, moldauBackupStatus: backup, moldauRestore: re
   }
   if (!backup) return null;
   const { backupId } = backup;
-  const clone = () => openRestoreDialog({ backupId, clusterName: `${clusterName}-clone`, clone: true });
+  const cloneName = `${clusterName.slice(0, NAME_CHARS_MAX - '-clone'.length)}-clone`;
+  const clone = () => openRestoreDialog({ backupId, clusterName: cloneName, clone: true });
   return row('Backup id', copyable(backupId), button('Clone', clone));
 }
 

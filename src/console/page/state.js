@@ -1,26 +1,30 @@
 // The state behind the views: the URL, data that is reloaded while it is on screen, and what a view remembers.
 
 const TICK_MS = 200;
+const OVERDUE_MS = 10000;
 const queries = new Map();
 const locals = new Map();
 let frame = 0;
 
 async function reload(entry) {
-  Object.assign(entry, { loading: true, stale: false });
+  Object.assign(entry, { loading: true, isWanted: false, startedAt: Date.now() });
   try {
-    Object.assign(entry, { data: await entry.load(entry.data), error: undefined });
+    Object.assign(entry, { data: await entry.load(entry.data), error: undefined, succeededAt: Date.now() });
   } catch (error) {
     if (error.name !== 'Error') reportError(error); // a defect of the page
     entry.error = error;
   }
-  Object.assign(entry, { loading: false, loadedAt: Date.now() });
+  Object.assign(entry, { loading: false, isOverdue: false, loadedAt: Date.now() });
   m.redraw();
 }
 
 function reloadWhatIsDue() {
   for (const entry of queries.values()) {
-    const due = entry.stale || Date.now() - entry.loadedAt >= entry.everyMs;
+    const due = entry.isWanted || Date.now() - entry.loadedAt >= entry.everyMs;
     if (due && entry.frame === frame && !entry.loading && !document.hidden) reload(entry);
+    if (!entry.loading || entry.isOverdue || Date.now() - entry.startedAt < OVERDUE_MS) continue;
+    entry.isOverdue = true;
+    m.redraw();
   }
 }
 
@@ -47,9 +51,22 @@ export function query(key, load, everyMs = 3000) {
   return entry;
 }
 
+/** Whether the query has data that could not be renewed. @param {Query<unknown>} result */
+export const isOutdated = (result) => result.data !== undefined && Boolean(result.error || result.isOverdue);
+
+/** Of all outdated data on the screen: the time of the oldest, and the reasons. Undefined if all is current. */
+export function describeOutdated() {
+  const outdated = [...queries.values()].filter(isOutdated);
+  if (outdated.length === 0) return undefined;
+  return {
+    since: Math.min(...outdated.map(({ succeededAt }) => succeededAt)),
+    reasons: [...new Set(outdated.map(({ error }) => error?.message ?? 'A response is overdue.'))],
+  };
+}
+
 /** After a change. */
 export function refresh() {
-  for (const entry of queries.values()) entry.stale = true;
+  for (const entry of queries.values()) entry.isWanted = true;
   reloadWhatIsDue();
 }
 

@@ -1,15 +1,20 @@
 // A cluster's operations and healings, with their causes and steps.
 
 import { msk, url } from './api.js';
-import { duration, sentence } from './format.js';
+import { ago, duration, sentence } from './format.js';
 import { openDialog } from './forms.js';
+import { describeSecurity, securityValues } from './security.js';
 import { local, query } from './state.js';
-import { badge, button, icon, loaded, notice, relativeTime } from './ui.js';
+import { badge, button, icon, link, loaded, notice, relativeTime } from './ui.js';
+
+const HEALINGS_SHOWN_MS = 900000;
+const HEALINGS_LOOKED_AT = 20;
 
 const elapsed = (start, end) => duration(Math.max(0, (end ? Date.parse(end) : Date.now()) - Date.parse(start)));
 
 function outcome(status) {
   if (/COMPLETED?$/.test(status)) return { tone: 'good', title: 'Completed', mark: icon('check') };
+  if (status === 'CANCELLED') return { tone: 'idle', title: 'Cancelled', mark: icon('cross') };
   if (status.endsWith('FAILED')) return { tone: 'bad', title: 'Failed', mark: icon('cross') };
   return status === 'PENDING' ? { tone: 'idle', title: 'Pending' } : { tone: 'busy', title: 'In progress' };
 }
@@ -21,6 +26,7 @@ function marker(status) {
 
 function titleOf({ operationType, moldau }) {
   if (moldau.cause && moldau.node) return `Heal ${moldau.node}`;
+  if (operationType === 'REBOOT_NODE' && moldau.restarts?.length === 1) return `Reboot ${moldau.restarts[0]}`;
   return operationType.includes('_') ? sentence(operationType) : `${sentence(operationType)} cluster`;
 }
 
@@ -32,31 +38,47 @@ const stepView = (step) =>
     m('span.muted', step.startTime && elapsed(step.startTime, step.endTime)),
   );
 
-/** What the operation changes, as "3 → 6". */
-function describeChange({ sourceClusterInfo: source, targetClusterInfo: target }) {
-  const summarize = (info = {}) =>
-    info.numberOfBrokerNodes ??
-    info.instanceType ??
-    info.kafkaVersion ??
-    info.storageMode ??
-    (info.brokerEBSVolumeInfo && `${info.brokerEBSVolumeInfo[0].volumeSizeGB} GiB`) ??
-    (info.configurationInfo &&
-      `${info.configurationInfo.arn.split('/')[1]}, revision ${info.configurationInfo.revision}`);
-  return summarize(target) && m('p.muted', `${summarize(source) ?? 'default'} → ${summarize(target)}`);
+const onOrOff = (isOn) => (isOn ? 'on' : 'off');
+
+/** The value that a change is about. */
+function summarize(info) {
+  const { brokerEBSVolumeInfo: volumes, configurationInfo: configuration, openMonitoring, rebalancing } = info;
+  const plain = info.numberOfBrokerNodes ?? info.instanceType ?? info.kafkaVersion ?? info.storageMode;
+  if (plain) return plain;
+  if (volumes) return `${volumes[0].volumeSizeGB} GiB`;
+  if (configuration) return `${configuration.arn.split('/')[1]}, revision ${configuration.revision}`;
+  if (info.clientAuthentication || info.encryptionInfo) return describeSecurity(securityValues(info));
+  if (openMonitoring) return `open monitoring ${onOrOff(openMonitoring.prometheus?.jmxExporter?.enabledInBroker)}`;
+  if (rebalancing) return `rebalancing ${onOrOff(rebalancing.status === 'ACTIVE')}`;
+  return info.moldauBackup && describeBackupSettings(info.moldauBackup);
 }
 
-function operationView(operation, open) {
+const describeBackupSettings = ({ intervalMs, retentionMs }) =>
+  intervalMs > 0 ? `backups every ${duration(intervalMs)}, kept for ${duration(retentionMs)}` : 'no backups';
+
+/** What the operation changes, as "3 → 6". */
+function describeChange({ sourceClusterInfo: source = {}, targetClusterInfo: target = {} }) {
+  const after = summarize(target);
+  return after && m('p.muted', `${summarize(source) ?? 'default'} → ${after}`);
+}
+
+/** `openness` has what the user has opened and closed. An operation stays as it was when newer ones push it down. */
+function operationView(operation, openness, isAmongNewest) {
+  const { operationArn: key, operationState, errorInfo } = operation;
   const { cause, steps, storageReused } = operation.moldau;
-  const { tone, title } = outcome(operation.operationState);
+  const status = errorInfo?.errorCode === 'CANCELLED' ? 'CANCELLED' : operationState;
+  const { tone, title } = outcome(status);
+  if (!openness.has(key)) openness.set(key, isAmongNewest || tone === 'busy');
   const done = steps.filter((step) => step.status === 'COMPLETED').length;
   const storage =
     storageReused === undefined ? '' : storageReused ? ' Its storage was reused.' : ' It got new storage.';
   return m(
     'li',
-    marker(operation.operationState),
+    { key },
+    marker(status),
     m(
       'details',
-      { open: open || tone === 'busy' },
+      { open: openness.get(key), ontoggle: ({ target }) => openness.set(key, target.open) },
       m(
         'summary',
         m(
@@ -74,7 +96,7 @@ function operationView(operation, open) {
       ),
       tone === 'busy' && m('progress', { max: steps.length, value: done, 'aria-label': 'Steps done' }),
       m('ol.steps', steps.map(stepView)),
-      operation.errorInfo && notice('bad', operation.errorInfo.errorString),
+      errorInfo && notice(tone, errorInfo.errorString),
     ),
   );
 }
@@ -103,6 +125,7 @@ function openCancelDialog(cluster, operation) {
   openDialog({
     title: rollsBack ? 'Stop the rollback' : 'Cancel the change',
     action: rollsBack ? 'Stop the rollback' : 'Cancel the change',
+    dismiss: 'Let it go on',
     body: () =>
       m(
         'p',
@@ -144,9 +167,27 @@ export function progressView(cluster) {
   );
 }
 
+/** A healing takes seconds, so without this notice a node could fail again and again unseen. */
+export function healingsView(cluster) {
+  const load = async () => (await loadOperations(cluster, HEALINGS_LOOKED_AT, '')).clusterOperationInfoList;
+  const healings = (query(['healings', cluster.clusterArn], load).data ?? [])
+    .filter(({ moldau, operationState }) => moldau.cause && moldau.node && operationState.endsWith('COMPLETE'))
+    .filter(({ endTime }) => Date.now() - Date.parse(endTime) < HEALINGS_SHOWN_MS);
+  if (healings.length === 0) return null;
+  const [{ moldau, endTime }] = healings;
+  return m(
+    '.healings',
+    notice('idle', [
+      `${moldau.node} was healed ${ago(endTime)}. `,
+      healings.length > 1 && `There were ${healings.length} healings in the last ${duration(HEALINGS_SHOWN_MS)}. `,
+      link(url`/clusters/${cluster.clusterName}/activity`, 'See why'),
+    ]),
+  );
+}
+
 /** The newest `first` operations, of which `opened` show their steps. With `extensible`, older ones can be added. */
 export function timelineView(cluster, { first, opened, extensible }) {
-  const state = local('timeline', () => ({ shown: first }));
+  const state = local('timeline', () => ({ shown: first, openness: new Map() }));
   const load = async () => {
     const operations = [];
     for (let token = ''; token !== undefined && operations.length <= state.shown;) {
@@ -159,7 +200,7 @@ export function timelineView(cluster, { first, opened, extensible }) {
   return loaded(query(['operations', cluster.clusterArn, first], load, 1000), (operations) => [
     m(
       'ol.timeline',
-      operations.slice(0, state.shown).map((operation, i) => operationView(operation, i < opened)),
+      operations.slice(0, state.shown).map((operation, i) => operationView(operation, state.openness, i < opened)),
     ),
     extensible &&
       operations.length > state.shown &&

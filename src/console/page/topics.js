@@ -28,11 +28,13 @@ import {
   describeRetention,
   detailColumns,
   explainValue,
+  isDuration,
   loadTopicDetails,
+  parseValue,
   retentionNote,
   retentionOf,
 } from './retention.js';
-import { local, navigate, query } from './state.js';
+import { local, navigate, parameter, query, setParameters } from './state.js';
 import {
   badge,
   button,
@@ -85,7 +87,7 @@ async function createTopic(cluster, values) {
     ]
       .filter(([, value]) => value)
       .concat(parsePairs(values.settings))
-      .map(([name, value]) => [name, value]),
+      .map(([name, value]) => [name, parseValue(name, value)]),
   );
   await call(cluster, 'CreateTopics', {
     topics: [
@@ -204,17 +206,23 @@ function topicsTable(cluster, topics) {
   const shown = local('topic details', () => ({ details: new Map() }));
   shown.details = details.data ?? shown.details;
   return [
-    details.error && notice('bad', details.error.message),
+    !details.data && details.error && notice('bad', details.error.message),
     m('.dense', pagedTable(listColumns(cluster, shown.details), topics)),
   ];
 }
 
 function listView(cluster) {
-  const options = local('topics', () => ({ internal: false }));
+  const options = { internal: parameter('internal') !== '' };
+  const storeOptions = () => setParameters({ internal: options.internal ? 'yes' : '', page: '' });
   const create = button([icon('plus'), 'Create topic'], () => openCreateDialog(cluster), { class: 'primary' });
   return m(
     'section.card',
-    m('.toolbar', searchBox('Search topics'), checkbox(options, 'internal', 'Internal topics'), m('.actions', create)),
+    m(
+      '.toolbar',
+      searchBox('Search topics'),
+      checkbox(options, 'internal', 'Internal topics', '', storeOptions),
+      m('.actions', create),
+    ),
     loaded(topicsQuery(cluster), (all) => {
       const topics = all.filter((topic) => options.internal || !topic.internal);
       return topics.length > 0
@@ -313,6 +321,8 @@ function partitionsView(cluster, topic, partitions, sizes) {
 
 function openSettingDialog(cluster, topic, setting) {
   const values = { value: setting.value ?? '', inherit: false };
+  const parsed = () => parseValue(setting.name, values.value);
+  const keepsAll = () => setting.name === 'cleanup.policy' && !values.inherit && values.value.trim() === '';
   openDialog({
     title: setting.name,
     action: 'Save',
@@ -321,14 +331,16 @@ function openSettingDialog(cluster, topic, setting) {
       field(
         'Value',
         input(values, 'value', { class: 'mono', disabled: values.inherit }),
-        explainValue({ ...setting, ...values }),
+        explainValue({ ...setting, value: parsed() }),
       ),
+      isDuration(setting.name) && m('p.hint', 'In milliseconds, or with a unit, as in 90 min, 12 h or 3 d.'),
+      keepsAll() && notice('busy', 'Without a policy, retention does not apply, and the topic grows without limit.'),
       setting.config_source === SOURCE_TOPIC && checkbox(values, 'inherit', 'Use the default again'),
     ],
     submit: async () => {
       const change = values.inherit
         ? { config_operation: OPERATION_DELETE, value: null }
-        : { config_operation: OPERATION_SET, value: values.value };
+        : { config_operation: OPERATION_SET, value: parsed() };
       await call(cluster, 'IncrementalAlterConfigs', {
         resources: [{ resource_name: topic, configs: [{ name: setting.name, ...change }] }],
       });

@@ -61,20 +61,27 @@ async function loadTransactions(cluster) {
   return { gaps: gaps.sort(), transactions: lists.flat().sort((a, b) => (b.ageMs ?? -1) - (a.ageMs ?? -1)) };
 }
 
-const andMore = (items, shown) => (items.length > shown ? ` and ${items.length - shown} more` : '');
+/** The first `shown` items, and the others on a click. */
+const expandable = (items, shown, render) => [
+  render(items.slice(0, shown)),
+  items.length > shown &&
+    m('details', m('summary.muted', `and ${items.length - shown} more`), render(items.slice(shown))),
+];
 
 function partitionsView(cluster, { topics }) {
   if (topics.length === 0) return NONE;
-  const topicView = ({ topic, partitions }) => {
-    const numbers = [...partitions].sort((a, b) => a - b).slice(0, PARTITIONS_SHOWN);
-    return m(
+  const topicView = ({ topic, partitions }) =>
+    m(
       'div',
       link(topicHref(cluster, topic), topic),
-      ` ${numbers.join(', ')}`,
-      andMore(partitions, PARTITIONS_SHOWN),
+      partitions.length === 1 ? ': partition ' : ': partitions ',
+      expandable(
+        [...partitions].sort((a, b) => a - b),
+        PARTITIONS_SHOWN,
+        (numbers) => numbers.join(', '),
+      ),
     );
-  };
-  return [topics.slice(0, TOPICS_SHOWN).map(topicView), m('span.muted', andMore(topics, TOPICS_SHOWN))];
+  return expandable(topics, TOPICS_SHOWN, (own) => own.map(topicView));
 }
 
 function ageView({ ageMs, startMs }) {

@@ -22,6 +22,7 @@ declare class Chart {
 interface Query<T> {
   data?: T;
   error?: Error;
+  isOverdue?: boolean;
 }
 
 /** A key, a value or a header's value; see records.h. */
@@ -114,6 +115,10 @@ interface DialogOptions {
   title: string;
   action: string;
   danger?: boolean;
+  /** The title of the button that closes the dialog, if "Cancel" could be taken for the action. */
+  dismiss?: string;
+  /** Why the action is not possible now. It is shown, and disables the button. */
+  obstacle?: () => unknown;
   body: () => unknown;
   /** Resolves to the message that confirms it. */
   submit: () => Promise<string>;

@@ -1,7 +1,7 @@
 // The elements that views are made of. Mithril renders every string as a text node.
 
-import { ago, number, sentence, timestamp } from './format.js';
-import { navigate, parameter, setParameters } from './state.js';
+import { ago, clock, number, sentence, timestamp } from './format.js';
+import { describeOutdated, navigate, parameter, setParameters } from './state.js';
 
 const PAGE_ROWS = 25;
 const TOAST_MS = 4000;
@@ -30,7 +30,7 @@ const ICONS = {
 const TONES = {
   good: ['ACTIVE', 'SERVING', 'STABLE', 'RUNNING', 'AVAILABLE'],
   bad: ['FAILED', 'STOPPED', 'DEAD', 'SUSPENDED'],
-  idle: ['EMPTY', 'ATTACHED'],
+  idle: ['EMPTY', 'ATTACHED', 'UNKNOWN'],
 };
 
 /** @param {keyof typeof ICONS} name */
@@ -55,6 +55,7 @@ export const iconButton = (name, title, onclick) =>
 export const toneOf = (state) => Object.keys(TONES).find((tone) => TONES[tone].includes(state.toUpperCase())) ?? 'busy';
 export const badge = (text, tone) => m('span.badge', { class: tone }, text);
 export const stateBadge = (state) => badge(sentence(state), toneOf(state));
+export const clipped = (text) => m('.clipped', { title: text }, text);
 export const relativeTime = (time) => m('time', { title: timestamp(time) }, ago(time));
 
 export const notice = (tone, content) =>
@@ -115,17 +116,26 @@ export const segments = (options, current, choose) =>
     ),
   );
 
+/** A server's message, with its `commands` as code. */
+export const withCode = (text) => text.split(/`([^`]+)`/).map((part, i) => (i % 2 ? m('code', part) : part));
+
 /**
+ * The error of a reload is left to outdatedView().
  * @template T
  * @param {Query<T>} result
  * @param {(data: T) => unknown} render
  */
 export function loaded(result, render) {
-  const stale = result.data === undefined ? '' : ' What is shown may be out of date.';
-  return [
-    result.error && notice('bad', result.error.message + stale),
-    result.data !== undefined ? render(result.data) : !result.error && m('.loading', { role: 'status' }, 'Loading…'),
-  ];
+  if (result.data !== undefined) return render(result.data);
+  return result.error ? notice('bad', result.error.message) : m('.loading', { role: 'status' }, 'Loading…');
+}
+
+/** The one notice for all data on the screen that could not be renewed. The style sheet then takes the colors away. */
+export function outdatedView() {
+  const outdated = describeOutdated();
+  if (!outdated) return null;
+  const title = m('strong', `Out of date: some of this is from ${clock(outdated.since)}. `);
+  return m('.outdated', notice('bad', [title, outdated.reasons.slice(0, 2).join(' ')]));
 }
 
 let toastText = '';
@@ -187,7 +197,12 @@ export const searchBox = (placeholder) =>
     m('kbd', '/'),
   );
 
-export const matchesSearch = (text) => text.toLowerCase().includes(parameter('q').toLowerCase());
+/** Whether the text contains each word of the search. */
+export const matchesSearch = (text) =>
+  parameter('q')
+    .toLowerCase()
+    .split(/\s+/)
+    .every((word) => text.toLowerCase().includes(word));
 
 export const columnClass = (column) => ['numeric', 'wide', 'optional'].filter((name) => column[name]).join(' ');
 

@@ -2,14 +2,14 @@
 
 import { msk, url } from './api.js';
 import { backupFields, backupRequest, backupValues } from './backups.js';
-import { configurationsQuery, diffView, textQuery } from './configurations.js';
+import { configurationsQuery, diffView, findEmptyRevision, parseSettings, textQuery } from './configurations.js';
 import { INSTANCE_TYPES } from './create.js';
-import { clusterHref } from './fleet.js';
+import { clusterHref, clustersQuery } from './fleet.js';
 import { count } from './format.js';
 import { checkbox, field, numberInput, openDialog, select } from './forms.js';
 import { securityFields, securityRequest, securityValues } from './security.js';
 import { navigate, query } from './state.js';
-import { loaded } from './ui.js';
+import { button, loaded, notice } from './ui.js';
 
 const BROKERS_MAX = 60;
 const VOLUME_GIB_MAX = 16384;
@@ -17,20 +17,33 @@ const ROLLING = 'Brokers restart one at a time, after their leaders have moved.'
 const STAYS_OPEN =
   'Every user may use a topic that has no ACL, unless the configuration sets allow.everyone.if.no.acl.found=false.';
 
+/** Why the dialog's values are no longer a change of the cluster as it is. `reopen` shows it with the present ones. */
+function findChangeOfOthers(cluster, reopen) {
+  const latest = clustersQuery().data?.find(({ clusterArn }) => clusterArn === cluster.clusterArn);
+  if (!latest) return 'The cluster does not exist any more.';
+  if (latest.state !== 'ACTIVE') return 'Another operation has begun. Wait until the cluster is active again.';
+  if (!reopen || latest.currentVersion === cluster.currentVersion) return undefined;
+  return [
+    m('p', 'The cluster was changed after this dialog had opened.'),
+    button('Load its present values', () => reopen(latest), { class: 'small' }),
+  ];
+}
+
 /**
  * `input` gives the request's body. The cluster's version is that of the moment at which the dialog opened, so a change
- * that somebody else makes meanwhile is not overwritten.
+ * that somebody else makes meanwhile is not overwritten. Without `reopen`, the request has no version.
  * @param {Cluster} cluster
  * @param {{ title: string, path: string, body: () => unknown, input: () => object, ready?: () => boolean,
- *   action?: string, method?: string, versioned?: boolean }} update
+ *   action?: string, method?: string, reopen?: (latest: Cluster) => void }} update
  */
-function openUpdateDialog(cluster, { path, input, action = 'Apply', method = 'PUT', versioned = true, ...rest }) {
+function openUpdateDialog(cluster, { path, input, action = 'Apply', method = 'PUT', reopen, ...rest }) {
   openDialog({
     ...rest,
     action,
+    obstacle: () => findChangeOfOthers(cluster, reopen),
     submit: async () => {
-      const currentVersion = versioned ? cluster.currentVersion : undefined;
-      await msk(method, url`/v1/clusters/${cluster.clusterArn}` + path, { currentVersion, ...input() });
+      const currentVersion = reopen && cluster.currentVersion;
+      await msk(method, url`/v1/clusters/${cluster.clusterArn}` + path, { currentVersion, ...(await input()) });
       navigate(clusterHref(cluster));
       return 'The operation has begun.';
     },
@@ -47,6 +60,7 @@ export function openCountDialog(cluster) {
       : `The last ${count(-change, 'broker')} hand over their partitions and are removed.`;
   openUpdateDialog(cluster, {
     title: 'Change the number of brokers',
+    reopen: openCountDialog,
     path: '/nodes/count',
     body: () => [
       field(
@@ -66,6 +80,7 @@ export function openTypeDialog(cluster) {
   const values = { type: now };
   openUpdateDialog(cluster, {
     title: 'Change the broker type',
+    reopen: openTypeDialog,
     path: '/nodes/type',
     body: () => field('Type', select(values, 'type', INSTANCE_TYPES), ROLLING),
     ready: () => values.type !== now,
@@ -75,11 +90,17 @@ export function openTypeDialog(cluster) {
 
 export function openStorageDialog(cluster) {
   const now = cluster.provisioned.brokerNodeGroupInfo.storageInfo.ebsStorageInfo.volumeSize;
+  const maximum = cluster.moldauAutoScaling?.maxVolumeSizeGB;
   const values = { storage: String(now) };
   openUpdateDialog(cluster, {
     title: 'Change the storage',
+    reopen: openStorageDialog,
     path: '/storage',
-    body: () => field('Storage of each broker (GiB)', numberInput(values, 'storage', { max: VOLUME_GIB_MAX })),
+    body: () => [
+      field('Storage of each broker (GiB)', numberInput(values, 'storage', { max: VOLUME_GIB_MAX })),
+      Number(values.storage) >= maximum &&
+        notice('busy', `Auto-scaling has a maximum of ${maximum} GiB, so it will no longer grow the volumes.`),
+    ],
     ready: () => Number(values.storage) !== now,
     input: () => ({ volumeSizeGB: Number(values.storage) }),
   });
@@ -117,6 +138,7 @@ export function openAutoScalingDialog(cluster) {
 export function openTieringDialog(cluster) {
   openUpdateDialog(cluster, {
     title: 'Turn tiered storage on',
+    reopen: openTieringDialog,
     path: '/storage',
     body: () => m('p', `Topics can then set remote.storage.enable. This cannot be undone. ${ROLLING}`),
     input: () => ({ storageMode: 'TIERED' }),
@@ -129,6 +151,7 @@ export function openBackupDialog(cluster) {
   const losesBackup = () => cluster.moldauBackupStatus && !values.backup;
   openUpdateDialog(cluster, {
     title: 'Change the backups',
+    reopen: openBackupDialog,
     path: '/backup',
     body: () => [
       backupFields(values),
@@ -148,6 +171,7 @@ export function openVersionDialog(cluster) {
     ).compatibleKafkaVersions[0].targetVersions.reverse();
   openUpdateDialog(cluster, {
     title: 'Change the Kafka version',
+    reopen: openVersionDialog,
     path: '/version',
     body: () =>
       loaded(query(['later versions', cluster.clusterArn], load, Infinity), (versions) => {
@@ -161,49 +185,63 @@ export function openVersionDialog(cluster) {
   });
 }
 
+/** The settings that ask for more replicas than the cluster has brokers. */
+function warnOfReplicas(cluster, text) {
+  const brokers = cluster.provisioned.numberOfBrokerNodes;
+  const settings = parseSettings(text);
+  const warn = (name, outcome) =>
+    Number(settings.get(name)) > brokers &&
+    notice('busy', `${name} is ${settings.get(name)}, but the cluster has ${count(brokers, 'broker')}. ${outcome}`);
+  return [
+    warn('default.replication.factor', 'No topic can then be created with the default.'),
+    warn('min.insync.replicas', 'No topic can have that many replicas in sync.'),
+  ];
+}
+
+/** `values.arn` is empty for the default settings. */
+function configurationChoices(cluster, values, all) {
+  const { configurationArn, configurationRevision } = cluster.provisioned.currentBrokerSoftwareInfo;
+  values.arn ??= all[0].arn;
+  const latest = all.find(({ arn }) => arn === values.arn)?.latestRevision.revision ?? 0;
+  values.revision ||= String(latest);
+  const onchange = (event) => Object.assign(values, { arn: event.target.value, revision: '' });
+  const options = [...all.map(({ arn, name }) => [arn, name]), ...(configurationArn ? [['', 'Default settings']] : [])];
+  const revisions = Array.from({ length: latest }, (_, i) => latest - i);
+  return [
+    m(
+      '.columns',
+      field('Configuration', select(values, 'arn', options, { onchange })),
+      values.arn && field('Revision', select(values, 'revision', revisions)),
+    ),
+    loaded(textQuery(configurationArn, configurationRevision), (before) =>
+      loaded(textQuery(values.arn, values.revision), (after) => [
+        warnOfReplicas(cluster, after),
+        diffView(before, after),
+      ]),
+    ),
+    m('p.hint', 'Dynamic settings apply at once. For others, brokers restart one at a time.'),
+  ];
+}
+
 export function openConfigurationDialog(cluster) {
   const { configurationArn, configurationRevision } = cluster.provisioned.currentBrokerSoftwareInfo;
-  const values = { arn: configurationArn ?? '', revision: '' };
-  const onchange = (event) => Object.assign(values, { arn: event.target.value, revision: '' });
-  const choices = (all) => {
-    if (all.length === 0) return m('p', 'Create a configuration first, under Configurations.');
-    values.arn ||= all[0].arn;
-    const latest = all.find(({ arn }) => arn === values.arn)?.latestRevision.revision ?? 0;
-    values.revision ||= String(latest);
-    return [
-      m(
-        '.columns',
-        field(
-          'Configuration',
-          select(
-            values,
-            'arn',
-            all.map(({ arn, name }) => [arn, name]),
-            { onchange },
-          ),
-        ),
-        field(
-          'Revision',
-          select(
-            values,
-            'revision',
-            Array.from({ length: latest }, (_, i) => latest - i),
-          ),
-        ),
-      ),
-      loaded(textQuery(configurationArn, configurationRevision), (before) =>
-        loaded(textQuery(values.arn, values.revision), (after) => diffView(before, after)),
-      ),
-      m('p.hint', 'Dynamic settings apply at once. For others, brokers restart one at a time.'),
-    ];
-  };
+  const values = { arn: configurationArn, revision: '' };
+  const choices = (all) =>
+    all.length > 0
+      ? configurationChoices(cluster, values, all)
+      : m('p', 'Create a configuration first, under Configurations.');
   openUpdateDialog(cluster, {
     title: 'Apply a configuration',
+    reopen: openConfigurationDialog,
     path: '/configuration',
     body: () => loaded(configurationsQuery(), choices),
     ready: () =>
       values.revision !== '' && (values.arn !== configurationArn || Number(values.revision) !== configurationRevision),
-    input: () => ({ configurationInfo: { arn: values.arn, revision: Number(values.revision) } }),
+    input: async () => ({
+      configurationInfo: values.arn
+        ? { arn: values.arn, revision: Number(values.revision) }
+        : await findEmptyRevision(),
+    }),
   });
 }
 
@@ -212,6 +250,7 @@ export function openSecurityDialog(cluster) {
   const before = JSON.stringify(values);
   openUpdateDialog(cluster, {
     title: 'Change the security',
+    reopen: openSecurityDialog,
     path: '/security',
     method: 'PATCH',
     body: () => [
@@ -227,6 +266,7 @@ export function openSecurityDialog(cluster) {
 export const openMonitoringDialog = (cluster, enabledInBroker) =>
   openUpdateDialog(cluster, {
     title: `Turn open monitoring ${enabledInBroker ? 'on' : 'off'}`,
+    reopen: (latest) => openMonitoringDialog(latest, enabledInBroker),
     path: '/monitoring',
     body: () =>
       m('p', `Port 11001 of each broker ${enabledInBroker ? 'will serve' : 'stops serving'} metrics. ${ROLLING}`),
@@ -236,12 +276,13 @@ export const openMonitoringDialog = (cluster, enabledInBroker) =>
 export const openRebalancingDialog = (cluster, isOn) =>
   openUpdateDialog(cluster, {
     title: `Turn rebalancing ${isOn ? 'on' : 'off'}`,
+    reopen: (latest) => openRebalancingDialog(latest, isOn),
     path: '/rebalancing',
     body: () =>
       m(
         'p',
         isOn
-          ? 'Replicas are spread evenly now. From then on, leaderships follow the load, and replicas that of whole days.'
+          ? 'Replicas are spread evenly now. From then on, leaders follow the load, and replicas that of whole days.'
           : 'Copies that are under way are cancelled, and new brokers get no existing partitions.',
       ),
     input: () => ({ rebalancing: { status: isOn ? 'ACTIVE' : 'PAUSED' } }),
@@ -252,7 +293,6 @@ export const openRebootDialog = (cluster, node) =>
     title: `Reboot ${node.name}`,
     action: 'Reboot',
     path: '/reboot-broker',
-    versioned: false,
     body: () => m('p', 'Its leaders move to other brokers first. It keeps its address and its storage.'),
     input: () => ({ brokerIds: [String(node.brokerId)] }),
   });

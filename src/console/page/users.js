@@ -1,11 +1,12 @@
 // A cluster's SCRAM users, and the secrets from which the control plane makes some of them.
 
-import { msk, mskList, request, url } from './api.js';
-import { toHex } from './format.js';
+import { aclsQuery } from './acls.js';
+import { msk, request, url } from './api.js';
+import { count, toHex } from './format.js';
 import { confirmDeletion, field, input, openDialog } from './forms.js';
 import { call } from './kafka.js';
 import { query } from './state.js';
-import { button, card, empty, icon, loaded, table } from './ui.js';
+import { button, card, empty, icon, loaded, notice, table } from './ui.js';
 
 const SHA_512 = 2;
 const MECHANISMS = { 1: 'SCRAM-SHA-256', 2: 'SCRAM-SHA-512' };
@@ -29,11 +30,13 @@ async function saltPassword(password) {
   };
 }
 
-function openUserDialog(cluster) {
+/** `secretOf` gives the ARN of the secret from which a user comes, if any. */
+function openUserDialog(cluster, secretOf) {
   const values = { user: '', password: '' };
   openDialog({
     title: 'Add a user',
     action: 'Add',
+    obstacle: () => secretOf(values.user) && 'This user comes from a secret. Change its password there.',
     body: () => [
       field('User name', input(values, 'user', { required: true }), 'An existing user gets the new password.'),
       field('Password', input(values, 'password', { required: true, type: 'password', autocomplete: 'new-password' })),
@@ -46,9 +49,14 @@ function openUserDialog(cluster) {
   });
 }
 
+/** ACLs name a user, and outlast it. */
+function describeRemainingAcls(cluster, user) {
+  const own = aclsQuery(cluster).data?.filter(({ principal }) => principal === `User:${user}`) ?? [];
+  return own.length > 0 ? ` Its ${count(own.length, 'ACL')} will stay, and apply to a later user of this name.` : '';
+}
+
 function confirmUserDeletion(cluster, { user, credential_infos: credentials }) {
-  const consequence =
-    'It cannot log in any more. To remove a user that comes from a secret, detach the secret instead.';
+  const consequence = () => `It cannot log in any more.${describeRemainingAcls(cluster, user)}`;
   confirmDeletion('user', user, consequence, async () => {
     for (const { mechanism } of credentials) {
       await call(cluster, 'AlterUserScramCredentials', { deletions: [{ name: user, mechanism }] });
@@ -56,64 +64,93 @@ function confirmUserDeletion(cluster, { user, credential_infos: credentials }) {
   });
 }
 
-function secretsCard(cluster) {
-  const path = url`/v1/clusters/${cluster.clusterArn}/scram-secrets`;
-  const { data } = query(['secrets', cluster.clusterArn], () => mskList(path, 'secretArnList'));
-  const detach = (arn) =>
-    openDialog({
-      title: 'Detach a secret',
-      action: 'Detach',
-      danger: true,
-      body: () => [
-        m('p', m('code', arn.split(':').pop())),
-        m('p', 'Its user cannot log in to this cluster any more. The secret itself is kept.'),
-      ],
-      submit: async () => {
-        await msk('PATCH', path, { secretArnList: [arn] });
-        return 'Detached the secret.';
-      },
-    });
-  return (
-    data &&
-    data.length > 0 &&
-    card(
-      'Secrets',
-      table(
-        [
-          { title: 'ARN', cell: (arn) => m('span.mono', arn), wide: true },
-          { title: '', cell: (arn) => button('Detach', () => detach(arn), { class: 'small' }) },
-        ],
-        data,
-      ),
-    )
-  );
+const secretsPath = (cluster) => url`/v1/clusters/${cluster.clusterArn}/scram-secrets`;
+
+/** The user of each secret, by the secret's ARN. */
+async function loadSecrets(cluster) {
+  const secrets = new Map();
+  for (let token = ''; token !== undefined;) {
+    const page = await msk('GET', secretsPath(cluster) + url`?nextToken=${token}`);
+    for (const arn of page.secretArnList) secrets.set(arn, page.moldau?.users[arn]);
+    token = page.nextToken;
+  }
+  return secrets;
 }
 
-/** @param {Cluster} cluster */
-export function usersView(cluster) {
-  const name = cluster.clusterName;
-  if (!cluster.provisioned?.clientAuthentication?.sasl?.scram?.enabled) return null;
-  const load = async () => (await call(name, 'DescribeUserScramCredentials', { users: null })).results;
+const openDetachDialog = (cluster, arn, user) =>
+  openDialog({
+    title: 'Detach a secret',
+    action: 'Detach',
+    danger: true,
+    body: () => [
+      m('p', m('code', arn.split(':').pop())),
+      m(
+        'p',
+        'Its user cannot log in to this cluster any more. The secret itself is kept.',
+        describeRemainingAcls(cluster.clusterName, user),
+      ),
+    ],
+    submit: async () => {
+      await msk('PATCH', secretsPath(cluster), { secretArnList: [arn] });
+      return 'Detached the secret.';
+    },
+  });
+
+const detachButton = (cluster, arn, user) =>
+  button('Detach', () => openDetachDialog(cluster, arn, user), { class: 'small' });
+
+function secretsCard(cluster, secrets) {
   /** @type {Column<any>[]} */
   const columns = [
-    { title: 'User', cell: ({ user }) => m('bdi', user), wide: true },
+    { title: 'ARN', cell: ([arn]) => m('span.mono', arn), wide: true },
+    { title: '', cell: ([arn, user]) => detachButton(cluster, arn, user) },
+  ];
+  return secrets.size > 0 && card('Secrets', table(columns, [...secrets]));
+}
+
+/** The control plane creates a user that comes from a secret again, so such a user is detached and not deleted. */
+function userColumns(cluster, secretOf) {
+  const actionView = (entry) =>
+    secretOf(entry.user)
+      ? detachButton(cluster, secretOf(entry.user), entry.user)
+      : button('Delete', () => confirmUserDeletion(cluster.clusterName, entry), { class: 'small' });
+  return [
+    {
+      title: 'User',
+      cell: ({ user }) => [m('bdi', user), secretOf(user) && [' ', m('span.chip', 'From a secret')]],
+      wide: true,
+    },
     {
       title: 'Mechanisms',
       cell: (entry) => entry.credential_infos.map((info) => MECHANISMS[info.mechanism]).join(', '),
       optional: true,
     },
-    { title: '', cell: (entry) => button('Delete', () => confirmUserDeletion(name, entry), { class: 'small' }) },
+    { title: '', cell: actionView },
   ];
+}
+
+/** Only for a managed cluster is it known that SCRAM is off. @param {Cluster} cluster */
+export function usersView(cluster) {
+  const { clusterName: name, clusterArn, provisioned } = cluster;
+  if (clusterArn && !provisioned?.clientAuthentication?.sasl?.scram?.enabled) return null;
+  const load = async () => (await call(name, 'DescribeUserScramCredentials', { users: null })).results;
+  const asked = query(['secrets', name], async () => (clusterArn ? loadSecrets(cluster) : new Map()));
+  const byUser = new Map([...(asked.data ?? [])].map(([arn, user]) => [user, arn]));
+  const secretOf = (user) => byUser.get(user);
+  const none = clusterArn ? 'Add one here, or attach a secret with the AWS CLI.' : 'They log in at a SASL listener.';
+  const usersTable = (users) => {
+    if (users.length === 0) return empty('group', 'No users', none);
+    return (asked.data || asked.error) && table(userColumns(cluster, secretOf), users);
+  };
   return [
     card(
       'SCRAM users',
-      loaded(query(['users', name], load), (users) =>
-        users.length > 0
-          ? table(columns, users)
-          : empty('group', 'No users', 'Add one here, or attach a secret with the AWS CLI.'),
-      ),
-      button([icon('plus'), 'Add user'], () => openUserDialog(name)),
+      [
+        asked.error && notice('busy', `It is not known which users come from secrets. ${asked.error.message}`),
+        loaded(query(['users', name], load), usersTable),
+      ],
+      button([icon('plus'), 'Add user'], () => openUserDialog(name, secretOf)),
     ),
-    secretsCard(cluster),
+    asked.data && secretsCard(cluster, asked.data),
   ];
 }

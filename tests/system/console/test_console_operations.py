@@ -60,11 +60,11 @@ def test_configurations_and_changes():
         )
         browser.click("Cancel change")
         browser.submit("Cancel the change")
-        browser.see("Update cluster configuration Failed", ".timeline > li:first-child summary")
+        browser.see("Update cluster configuration Cancelled", ".timeline > li:first-child summary")
         before = cluster.pid("broker-2")
         browser.click("Reboot broker-2")
         browser.submit("Reboot")
-        browser.see("Reboot node Completed", ".timeline summary")
+        browser.see("Reboot broker-2 Completed", ".timeline summary")
         assert cluster.pid("broker-2") != before
         browser.click("Settings")
         browser.click("Edit tags")

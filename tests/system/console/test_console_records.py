@@ -10,7 +10,7 @@ from selenium.webdriver.common.keys import Keys
 from harness.browser import Browser
 from harness.cluster import BUILD, wait_for
 from harness.command.records import AVRO_BYTES, AVRO_DEFAULTS, GLUE_VERSION, glue
-from harness.console import CLIENT, Page, create_topics, produce
+from harness.console import CLIENT, Page, create_topics, moldau, produce
 from harness.control_plane import ControlPlane
 from harness.groups import commit
 from harness.isolated import isolated
@@ -19,12 +19,6 @@ from harness.sharewire import COPY, LETTER_TOPIC, REJECT, Member, configure
 
 ANY_HOST = ("--control-listen", "0.0.0.0", "--allow-http")
 TOPICS = "/clusters/_dev/topics"
-
-
-def moldau(plane, *arguments):
-    r = plane.run(f"{BUILD}/moldau", *arguments)
-    assert r.returncode == 0, r.stderr
-    return r.stdout
 
 
 def consume(plane, topic, *options):

@@ -125,8 +125,8 @@ def list_topics(browser):
 def list_transactions(browser):
     odd = begin_transaction_with_nul_in_its_id()
     browser.click("Transactions")
-    see_rows(browser, (0, 1, 3, 4), [[f"public{MARKUP}", "Ongoing", "15 min", "public-orders 1\nsecret 0"],
-                                     ["private", "Ongoing", "15 min", "secret 0"],
+    see_rows(browser, (0, 1, 3, 4), [[f"public{MARKUP}", "Ongoing", "15 min", "public-orders: partition 1\nsecret: partition 0"],
+                                     ["private", "Ongoing", "15 min", "secret: partition 0"],
                                      ["private\0id", "Ongoing", "–", "–"]])
     assert all(row[2].endswith(("ms", " s", "min")) for row in browser.rows()[:2])
     assert call("EndTxn", 3, **odd, committed=False)["error_code"] == 0
@@ -158,7 +158,7 @@ def try_without_permission(browser, key):
     browser.open("/clusters/_dev/topics")
     see_rows(browser, (0, 6, 7, 8), [["prices", "2", "–", "–"], ["public-orders", "7", "–", "–"]])
     browser.click("Transactions")
-    see_rows(browser, (0, 4), [[f"public{MARKUP}", "public-orders 1"]])
+    see_rows(browser, (0, 4), [[f"public{MARKUP}", "public-orders: partition 1"]])
     browser.click("public-orders")
     browser.click("Empty")
     fail_to_empty(browser, "public-orders", f"{REFUSED}DeleteTopic")
@@ -201,7 +201,7 @@ def empty_topics(browser, transaction):
     browser.see("A transaction is open in partition 1", "dialog")
     browser.fill(confirmation="public-order")
     assert browser.texts("dialog button:enabled") == ["Cancel"]
-    fail_to_empty(browser, "public-orders", "Deleted 6 records, but the topic is not empty")
+    fail_to_empty(browser, "public-orders", "Deleted the older records, but the topic is not empty")
     assert start_offsets("public-orders", range(2)) == [3, 3]
     transaction.commit_transaction(scaled(60))
     wait_for("the marker", lambda: not browser.texts("dialog .notice.busy"), 60)

@@ -56,6 +56,7 @@ class Browser:
             options.add_argument(flag)
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
         options.add_argument("--force-prefers-reduced-motion")  # animations would be drawn by the CPU
+        options.accept_insecure_certs = self.url.startswith("https:")  # the test's own CA has signed it
         self.driver = webdriver.Chrome(service=Service("/usr/bin/chromedriver"), options=options)
 
     def __enter__(self):
@@ -108,6 +109,31 @@ class Browser:
 
         wait_for(f"{selector} shows {text!r}", is_shown, TIMEOUT_S)
 
+    def see_no(self, text, selector="body"):
+        def is_gone():
+            time.sleep(POLL_S)
+            return text not in self.text(selector)
+
+        wait_for(f"{selector} does not show {text!r}", is_gone, TIMEOUT_S)
+
+    def is_enabled(self, name):
+        """Of the open dialog's button."""
+        return self.driver.find_element(By.XPATH, f"//dialog//button[normalize-space()='{name}']").is_enabled()
+
+    def value(self, name):
+        return self.script("return document.querySelector(`[name='${arguments[0]}']`)?.value", name)
+
+    def resize(self, width, height):
+        metrics = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}
+        self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", metrics)
+
+    def set_time_zone(self, name):
+        self.driver.execute_cdp_cmd("Emulation.setTimezoneOverride", {"timezoneId": name})
+
+    def allow_refusals(self):
+        """Chromium logs each response with an error status."""
+        self.harmless.append("Failed to load resource")
+
     def act(self, xpath, action):
         def attempt():
             scope = "//dialog" if self.texts("dialog") else "//body"
@@ -145,5 +171,5 @@ class Browser:
         wait_for("a dialog", lambda: self.texts("dialog"), TIMEOUT_S)
         self.fill(**values)
         self.click(action)
-        wait_for("the dialog closes", lambda: not self.texts("dialog") or self.texts("dialog .notice"), TIMEOUT_S)
-        assert self.texts("dialog .notice") == []
+        wait_for("the dialog closes", lambda: not self.texts("dialog") or self.texts("dialog .refusal"), TIMEOUT_S)
+        assert self.texts("dialog .refusal") == []

@@ -3,11 +3,14 @@
 import contextlib
 import http.client
 import json
+import shutil
+from pathlib import Path
 
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from harness.browser import sign_in_link
+from harness.cluster import BUILD
 from harness.control_plane import PORT
 from harness.timing import scaled
 
@@ -35,6 +38,26 @@ def produce(topic, records, **settings):
     for record in records:
         producer.produce(topic, **record)
     assert producer.flush(scaled(30)) == 0
+
+
+def moldau(plane, *arguments):
+    r = plane.run(f"{BUILD}/moldau", *arguments)
+    assert r.returncode == 0, r.stderr
+    return r.stdout
+
+
+def copy_client_settings(browser, cluster, listener, client):
+    """Writes client.properties as the cluster's page shows it, for the user alice. Returns the settings."""
+    browser.open(f"/clusters/{cluster}")
+    if listener:
+        browser.click(listener)
+    browser.click(client)
+    browser.see(client, "[aria-pressed=true]")
+    text = browser.texts(".copyable pre")[1].replace("=USER", "=alice").replace('"USER"', '"alice"')
+    text = text.replace("PASSWORD", "secret-password")
+    Path("client.properties").write_text(text + "\n")
+    shutil.copy(f"{browser.plane.dir}/ca.pem", "ca.pem")
+    return dict(line.split("=", 1) for line in text.splitlines())
 
 
 class Page:

@@ -1,0 +1,33 @@
+// The servers word their messages for the MSK API and the command. These are the console's words for the same things.
+
+/** @type {[RegExp, string][]} */
+const TERMS = [
+  [/^currentVersion is not .*/, 'Somebody else has just changed the cluster.'],
+  [/Each subnet is a zone, so clientSubnets must all differ\./, 'The zones must all differ.'],
+  [/Enable sasl\.scram, sasl\.iam, tls or unauthenticated\./, 'Select at least one kind of authentication.'],
+  [/TLS authentication needs certificateAuthorityArnList\./, 'For client certificates, select a CA.'],
+  [/(set )?clientAuthentication\.unauthenticated\.enabled to true/, 'select "Unauthenticated"'],
+  [/\bencryptionInfo\.encryptionInTransit\.clientBroker\b/g, 'the encryption'],
+  [/\b(brokerNodeGroupInfo\.)?clientSubnets\b/g, '"Zones"'],
+  [/\b(targetN|n)umberOfBrokerNodes\b/g, 'the number of brokers'],
+  [/\bmaxVolumeSizeGB\b/g, '"Maximum"'],
+  [/\btargetPercent\b/g, '"Target"'],
+  [/\bvolumeSize(GB)?\b/g, 'the storage of each broker'],
+  [/\bclusterName\b/g, 'the name'],
+  [/\bserverProperties\b/g, 'the settings'],
+  [/\bintervalMs\b/g, 'the interval, in ms,'],
+  [/\bretentionMs\b/g, 'the time for which restore points are kept, in ms,'],
+  [/\bcopyHours\b/g, '"Hours for copies"'],
+  [/\bexcludedTopics\b/g, '"Excluded topics"'],
+  [/--force goes on regardless: .*/, 'Stop the consumers and end the transactions, and then try again.'],
+  [/--keep-as can give/, '"Keep the present topic as" can give'],
+  [/--as can give/, '"Name of the copy" can give'],
+  [/ with --at\b/g, ''],
+  [/--accept-loss\b/g, '"Accept the loss"'],
+];
+
+/** @param {string} message */
+export function inConsoleTerms(message) {
+  const worded = TERMS.reduce((text, [pattern, words]) => text.replace(pattern, words), message);
+  return worded === message ? message : worded.replace(/^the /, 'The ');
+}
