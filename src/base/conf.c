@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/conf_rules.h"
 #include "base/mem.h"
 #include "base/text.h"
 
@@ -171,17 +172,17 @@ static void range(struct str part, double *lo, double *hi)
 		must(conf_parse_double((struct str){ part.p + dots + 2, part.len - dots - 2 }, hi));
 }
 
-static int bad(const struct conf_def *d, struct str value, char *err, const char *why, struct str more)
+static int bad(char *reason, const char *why, struct str more)
 {
-	struct text t = text_open(err, CONF_ERR_BYTES);
+	struct text t = text_open(reason, CONF_ERR_BYTES);
 
-	text_printf(&t, "Invalid value %.*s for configuration %s: %s", TEXT_STR(value), d->name, why);
+	text_add(&t, why);
 	if (more.len > 0)
 		text_str(&t, more);
 	return E_BAD;
 }
 
-static int check_number(const struct conf_def *d, struct str value, double v, char *err)
+static int check_number(const struct conf_def *d, double v, char *err)
 {
 	double lo = 0, hi = 0;
 	const char *rule = d->valid;
@@ -200,8 +201,8 @@ static int check_number(const struct conf_def *d, struct str value, double v, ch
 	while (dots + 1 < part.len && !(part.p[dots] == '.' && part.p[dots + 1] == '.'))
 		dots++;
 	if (v < lo)
-		return bad(d, value, err, "Value must be at least ", (struct str){ part.p, dots });
-	return bad(d, value, err, "Value must be no more than ",
+		return bad(err, "Value must be at least ", (struct str){ part.p, dots });
+	return bad(err, "Value must be no more than ",
 		   (struct str){ part.p + dots + 2, part.len - dots - 2 });
 }
 
@@ -219,48 +220,64 @@ static int check_choice(const struct conf_def *d, struct str value, char *err)
 		if (*rule)
 			text_add(&t, ", ");
 	}
-	return bad(d, value, err, "String must be one of: ", str_of(list));
+	return bad(err, "String must be one of: ", str_of(list));
 }
 
-int conf_check_value(const struct conf_def *d, struct str value, char *err)
+/* *fault becomes the part of the value that is wrong: all of it, or one element of a list. */
+static int check_value(const struct conf_def *d, struct str *fault, char *err)
 {
+	struct str value = conf_trim(*fault);
 	int64_t i;
 	double f;
 	bool b;
 
-	value = conf_trim(value);
+	*fault = value;
 	switch (d->type) {
 	case CONF_BOOLEAN:
 		return conf_parse_bool(value, &b) ? OK
-			: bad(d, value, err, "Expected value to be either true or false", STR_NULL);
+			: bad(err, "Expected value to be either true or false", STR_NULL);
 	case CONF_INT:
 	case CONF_SHORT:
 	case CONF_LONG: {
 		int64_t max = d->type == CONF_INT ? INT32_MAX : d->type == CONF_SHORT ? INT16_MAX : INT64_MAX;
 
 		if (!conf_parse_int(value, &i) || i > max || i < -max - 1)
-			return bad(d, value, err, "Not a number of type ",
+			return bad(err, "Not a number of type ",
 				   d->type == CONF_INT ? STR("INT") :
 				   d->type == CONF_SHORT ? STR("SHORT") : STR("LONG"));
-		return check_number(d, value, (double)i, err);
+		return check_number(d, (double)i, err);
 	}
 	case CONF_DOUBLE:
 		if (!conf_parse_double(value, &f))
-			return bad(d, value, err, "Not a number of type DOUBLE", STR_NULL);
-		return check_number(d, value, f, err);
-	case CONF_LIST: {
-		struct str one;
-
-		for (int32_t at = 0; conf_list_next(value, &at, &one);)
-			if (check_choice(d, one, err) != OK)
+			return bad(err, "Not a number of type DOUBLE", STR_NULL);
+		return check_number(d, f, err);
+	case CONF_LIST:
+		for (int32_t at = 0; conf_list_next(value, &at, fault);)
+			if (check_choice(d, *fault, err) != OK)
 				return E_BAD;
 		return OK;
-	}
 	case CONF_STRING:
 	case CONF_CLASS:
 	case CONF_PASSWORD:
 		return check_choice(d, value, err);
 	}
+	return E_BAD;
+}
+
+bool conf_value_is_valid(const struct conf_def *d, struct str value, char *reason)
+{
+	return check_value(d, &value, reason) == OK;
+}
+
+int conf_check_value(const struct conf_def *d, struct str value, char *err)
+{
+	char reason[CONF_ERR_BYTES];
+
+	if (check_value(d, &value, reason) == OK)
+		return OK;
+	struct text t = text_open(err, CONF_ERR_BYTES);
+
+	text_printf(&t, "Invalid value %.*s for configuration %s: %s", TEXT_STR(value), d->name, reason);
 	return E_BAD;
 }
 

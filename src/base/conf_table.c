@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/conf_rules.h"
 #include "base/strings.h"
 #include "base/text.h"
 
@@ -28,11 +29,13 @@
 #define IGNORED_TOPIC(name, reason) NAME_ROW({ name, #reason, "", CONF_CLASS_NO_EFFECT, true, 0 })
 #define PLUGIN(name, builtin) NAME_ROW({ name, "", builtin, CONF_CLASS_PLUGIN, false, CONF_CLASS })
 #define REFUSED(name, resource, reason) NAME_ROW({ name, #reason, resource, CONF_CLASS_REFUSED, false, 0 })
+#define SECURITY(name, when) SECURITY_ROW({ name, CONF_SECURITY_##when })
 
 #define BROKER_ROW TAKE
 #define TOPIC_ROW SKIP
 #define REASON_ROW SKIP
 #define NAME_ROW SKIP
+#define SECURITY_ROW SKIP
 const struct conf_def conf_defs[] = {
 #include "proto/settings.def"
 };
@@ -73,6 +76,33 @@ static const struct name_row {
 };
 
 const uint32_t conf_described_max = sizeof names / sizeof *names;
+
+#undef NAME_ROW
+#undef SECURITY_ROW
+#define NAME_ROW SKIP
+#define SECURITY_ROW TAKE
+static const struct security_row {
+	const char *name;
+	enum conf_security when;
+} security_rows[] = {
+#include "proto/settings.def"
+};
+
+enum conf_security conf_security_of(struct str name)
+{
+	enum conf_security by_prefix = CONF_SECURITY_NONE;
+
+	for (size_t i = 0; i < sizeof security_rows / sizeof *security_rows; i++) {
+		const struct security_row *row = &security_rows[i];
+		struct str prefix = { row->name, (int32_t)strlen(row->name) - 1 };
+
+		if (str_is(name, row->name))
+			return row->when;
+		if (row->name[prefix.len] == '*' && str_has_prefix(name, prefix))
+			by_prefix = row->when;
+	}
+	return by_prefix;
+}
 
 static const struct conf_def *find_def(const struct conf_def *v, uint32_t n, struct str name)
 {

@@ -48,6 +48,7 @@ function add(lists, id, entry,   before) {
 	before = id in lists ? lists[id] ",\n" : ""
 	lists[id] = before entry
 }
+/^SECURITY\(/ { next }
 /^[A-Z_]+\(/ {
 	row = $0
 	if (row ~ /,$/ && (getline rest) > 0)
