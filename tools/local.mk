@@ -17,6 +17,8 @@ moldau_SOURCES += %D%/debug/bundle.c
 KAFKA_VARIABLES = %D%/dev/variables/jaas_file.c %D%/dev/variables/jaas_file.h %D%/dev/variables/listeners.c \
 	%D%/dev/variables/sasl.c %D%/dev/variables/tls.c %D%/dev/variables/topics.c %D%/dev/variables/translation.c \
 	%D%/dev/variables/translation.h %D%/dev/variables/variables.c %D%/dev/variables/variables.h
+KAFKA_VARIABLES += %D%/dev/variables/membership.c %D%/dev/variables/membership.h %D%/dev/variables/zookeeper.c
+moldau_SOURCES += %D%/dev/dev_cluster.c %D%/dev/dev_cluster.h %D%/dev/zookeeper_claim.c %D%/dev/zookeeper_claim.h
 moldau_SOURCES += $(KAFKA_VARIABLES) %D%/dev/dev_startup.c %D%/dev/dev_startup.h %D%/dev/dev_variables.c \
 	%D%/dev/dev_variables.h %D%/dev/dev_volume.c %D%/dev/dev_volume.h
 moldau_SOURCES += %D%/dev/dev_properties.c %D%/dev/dev_properties.h %D%/local_broker.c \

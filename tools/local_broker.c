@@ -52,10 +52,10 @@ static void on_connection(void *ctx, int listen_fd)
 	close(fd);
 }
 
-static void write_offer(int port, const uint8_t *broker_key, char ret[OFFER_BYTES])
+static void write_offer(const char *host, int port, const uint8_t *broker_key, char ret[OFFER_BYTES])
 {
 	char key[2 * AUTH_BROKER_KEY_BYTES + 1] = "";
-	int len = snprintf(ret, OFFER_BYTES, "bootstrap.servers=127.0.0.1:%d\n", port);
+	int len = snprintf(ret, OFFER_BYTES, "bootstrap.servers=%.255s:%d\n", host, port);
 
 	if (!broker_key)
 		return;
@@ -66,7 +66,7 @@ static void write_offer(int port, const uint8_t *broker_key, char ret[OFFER_BYTE
 		 sasl_mechanism_name(SASL_BROKER), key);
 }
 
-bool local_broker_offer(struct loop_os *loop, int port, const uint8_t *broker_key)
+bool local_broker_offer(struct loop_os *loop, const char *host, int port, const uint8_t *broker_key)
 {
 	static char offer[OFFER_BYTES];
 	struct sockaddr_un address;
@@ -79,7 +79,7 @@ bool local_broker_offer(struct loop_os *loop, int port, const uint8_t *broker_ke
 		close(fd);
 		return false;
 	}
-	write_offer(port, broker_key, offer);
+	write_offer(host, port, broker_key, offer);
 	loop_os_watch(loop, fd, on_connection, offer);
 	return true;
 }

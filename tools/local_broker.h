@@ -20,10 +20,10 @@
 #include "os/loop_os.h"
 
 /*
- * Offers the listener at 127.0.0.1:port for as long as the loop runs. broker_key is NULL if that needs no login.
+ * Offers the listener at host:port for as long as the loop runs. broker_key is NULL if that needs no login.
  * False: another process has made an offer first.
  */
-bool local_broker_offer(struct loop_os *loop, int port, const uint8_t *broker_key);
+bool local_broker_offer(struct loop_os *loop, const char *host, int port, const uint8_t *broker_key);
 /* Adds the offered properties to *ret. Adds nothing if there is no offer for this user. */
 void local_broker_find(struct properties *ret);
 

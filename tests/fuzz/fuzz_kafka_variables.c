@@ -18,12 +18,26 @@ static char *read_file(void *ctx, const char *path)
 	return text ? mem_strdup(text, strlen(text)) : NULL;
 }
 
+static bool is_local(void *ctx, const char *host)
+{
+	(void)ctx;
+	return strchr(host, '1') != NULL;
+}
+
+static void check_membership(const struct membership *m)
+{
+	must(m->nodes_n <= MEMBERSHIP_NODES_MAX && m->self < m->nodes_n);
+	must(m->has_broker || m->self >= 0);
+	must(m->kind == MEMBERSHIP_ALONE || m->nodes_n > 0);
+}
+
 static void check_result(struct kafka_variables *variables)
 {
 	struct security_settings security;
 	struct conf *conf = conf_open();
 	char err[CONF_ERR_BYTES];
 
+	check_membership(&variables->membership);
 	for (uint32_t i = 0; i < variables->topics_n; i++)
 		must(topic_name_ok(variables->topics[i].name) && variables->topics[i].partitions != 0);
 	if (variables->has_listeners)
@@ -47,6 +61,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	struct kafka_variables_input input = {
 		.environment = environment,
 		.read_file = read_file,
+		.is_local = is_local,
+		.host_name = "container",
 	};
 	struct kafka_variables variables;
 

@@ -32,6 +32,8 @@
 #include "dev_startup.h"
 #include "dev_variables.h"
 #include "os/cpu_os.h"
+#include "os/crypto/keystore_os.h"
+#include "os/crypto/tls_os.h"
 #include "os/net/listen_os.h"
 #include "os/shm_os.h"
 #include "tools/local_broker.h"
@@ -58,6 +60,7 @@ struct dev {
 	struct dev_control control;
 	struct dev_registry registry;
 	int ports[2 * QUORUM_MAX];	/* of the quorum: for clients, then for its nodes among each other */
+	char quorum_addresses[DEV_CLUSTER_LIST_BYTES];	/* for clients */
 	unsigned quorum_restarts;
 	struct dev_variables variables;
 	char variables_path[TEXT_MAX + 32];		/* the settings from Kafka's variables, for the broker */
@@ -194,6 +197,7 @@ static void remove_run_dirs(const struct dev *d)
 	snprintf(storage, sizeof storage, "%s/quorum.restarts", d->run_dir);
 	unlink(storage);
 	unlink(d->variables_path);
+	dev_cluster_remove_files(&d->variables.cluster);
 	for (int id = 1; id == 1 || id <= d->brokers; id++) {
 		const char *path = broker_run_dir(d, id, storage, sizeof storage);
 
@@ -242,7 +246,8 @@ static bool prepare_dir(struct dev *d, const char *dir)
 	choose_run_dir(d);
 	snprintf(d->variables_path, sizeof d->variables_path, "%s/variables.properties", d->run_dir);
 	return check_no_broker_left_out(d) && make_run_dirs(d) &&
-	       dev_variables_save(&d->variables, d->dir, d->variables_path);
+	       dev_variables_save(&d->variables, d->dir, d->variables_path) &&
+	       dev_cluster_prepare(&d->variables.cluster, d->run_dir);
 }
 
 static bool quorum_lines(struct dev *d)
@@ -258,7 +263,7 @@ static bool quorum_lines(struct dev *d)
 		if (!q)
 			return false;
 		dev_process_arg(q, "--node-id");
-		dev_process_arg(q, "%d", i + 1);
+		dev_process_arg(q, "%d", d->nodes == 1 ? (int)dev_cluster_single_node_id(d->dir, 1) : i + 1);
 		dev_process_arg(q, "--data-dir");
 		if (d->nodes == 1)
 			dev_process_arg(q, "%s/quorum", d->dir);
@@ -290,6 +295,18 @@ static const char *addresses(const int *v, int first, int n, char *ret, size_t c
 	for (int i = 0, at = 0; i < n; i++)
 		at += snprintf(ret + at, cap - (size_t)at, "%s127.0.0.1:%d", i ? "," : "", v ? v[i] : first + i);
 	return ret;
+}
+
+static bool add_quorum(struct dev *d)
+{
+	const struct dev_cluster *cluster = &d->variables.cluster;
+
+	if (!cluster->is_shared) {
+		addresses(d->ports, 0, d->nodes, d->quorum_addresses, sizeof d->quorum_addresses);
+		return quorum_lines(d);
+	}
+	memcpy(d->quorum_addresses, cluster->addresses, sizeof d->quorum_addresses);
+	return dev_cluster_add_quorum(cluster, d->launcher, d->variables.kafka.cluster_id);
 }
 
 /* Does a socket that is bound there take what comes to 127.0.0.1? */
@@ -336,6 +353,35 @@ static int choose_port(const struct conf *conf)
 	return port;
 }
 
+/* The other brokers must reach the inter-broker listener, so it is the user's own, and may have any address and TLS. */
+static bool plan_shared_startup(struct dev *d, const struct conf *conf, const struct security_settings *security)
+{
+	struct dev_startup_options *startup = &d->startup_options;
+	struct tls_settings tls_settings = security->listeners[security->inter_broker].tls_settings;
+	struct conf_listener v[CONF_LISTENERS_MAX];
+	char why[CONF_ERR_BYTES];
+	struct tls_os *tls = NULL;
+
+	conf_listeners(conf, v, why);
+	const struct conf_listener *listener = &v[security->inter_broker];
+
+	if (listener->port == 0)
+		return die("the inter-broker listener has no port", NULL, "Give it one in KAFKA_LISTENERS.");
+	startup->broker_id = conf_node_id(conf);
+	startup->broker_port = listener->port;
+	if (!covers_loopback(listener->host))
+		snprintf(startup->broker_host, sizeof startup->broker_host, "%.*s", (int)listener->host.len,
+			 listener->host.p);
+	d->port = choose_port(conf);
+	if (!security->listeners[security->inter_broker].tls)
+		return true;
+	tls_settings.verify_host = false;	/* the connection does not leave this container */
+	if (keystore_os_load(&tls_settings, false, &tls, why, sizeof why) != OK)
+		return die("the key stores of the inter-broker listener cannot be used", why, NULL);
+	startup->broker_tls = tls_os_port(tls);
+	return true;
+}
+
 /* Where Kafka's variables have topics or listeners, dev_startup.c takes the place of the probe. */
 static bool plan_startup(struct dev *d, const struct conf *conf, const struct security_settings *security)
 {
@@ -344,6 +390,16 @@ static bool plan_startup(struct dev *d, const struct conf *conf, const struct se
 	char why[CONF_ERR_BYTES];
 	bool is_needed = kafka->has_listeners || kafka->topics_n > 0;
 
+	d->startup_options = (struct dev_startup_options){
+		.quorum_addresses = d->quorum_addresses,
+		.broker_host = "127.0.0.1",
+		.broker_id = -1,
+		.is_secured = security->secured,
+		.topics = kafka->topics,
+		.topics_n = kafka->topics_n,
+	};
+	if (d->variables.cluster.is_shared)
+		return d->brokers == 0 || plan_shared_startup(d, conf, security);
 	if (!is_needed && !(d->is_in_container && d->brokers == 1))
 		return true;
 	conf_listeners(conf, v, why);
@@ -357,10 +413,7 @@ static bool plan_startup(struct dev *d, const struct conf *conf, const struct se
 		return die("the topics of KAFKA_CREATE_TOPICS cannot be created",
 			   "that needs an inter-broker listener without TLS on 127.0.0.1",
 			   "Change inter.broker.listener.name, or create the topics with moldau topics create.");
-	d->startup_options = (struct dev_startup_options){
-		.broker_port = listener->port, .is_secured = security->secured, .topics = kafka->topics,
-		.topics_n = kafka->topics_n,
-	};
+	d->startup_options.broker_port = listener->port;
 	if (kafka->has_listeners)
 		d->port = choose_port(conf);
 	return true;
@@ -428,7 +481,7 @@ static bool check_settings(const struct cli *c, struct dev *d)
 		ok = die("the settings of the broker do not fit", why, NULL);
 	ok = ok && plan_startup(d, conf, &security);
 	security_settings_release(&security);
-	ok = ok && (d->brokers == 0 || check_listeners(conf, d->port));
+	ok = ok && (d->brokers == 0 || d->variables.cluster.is_shared || check_listeners(conf, d->port));
 	conf_free(conf);
 	return ok;
 }
@@ -488,10 +541,12 @@ static void add_store(const struct dev *d, const struct cli *c, struct dev_proce
 
 	for (int i = 0; (set = cli_values(c, "set", i)) != NULL; i++)
 		named |= sets(set, "rsm.config.storage.root") || sets(set, "rsm.config.storage.s3.bucket.name");
+	snprintf(root, sizeof root, "%s/tier", d->dir);
+	if (!named && !dev_cluster_may_tier_locally(&d->variables.cluster))
+		return;
 	add_default(d, broker, "remote.log.storage.system.enable=true");
 	if (named)
 		return;
-	snprintf(root, sizeof root, "%s/tier", d->dir);
 	(void)shm_mkdir(root);		/* the tier process reports it if it is missing */
 	add_default(d, broker, "rsm.config.storage.root=%s", root);
 }
@@ -505,6 +560,7 @@ static uint64_t memory_of_broker(int brokers)
 static bool add_broker(struct dev *d, const struct cli *c, int id)
 {
 	struct dev_process *broker = dev_launcher_add(d->launcher, DEV_BROKER, id);
+	const struct dev_cluster *cluster = &d->variables.cluster;
 	char text[TEXT_MAX + 16];
 	const char *set;
 
@@ -517,7 +573,12 @@ static bool add_broker(struct dev *d, const struct cli *c, int id)
 	add_default(d, broker, "listeners=" LISTENERS, id, d->port);
 	add_default(d, broker, "log.dirs=%s", broker_log_dir(d, id, text, sizeof text));
 	add_default(d, broker, "run.dir=%s", broker_run_dir(d, id, text, sizeof text));
-	add_default(d, broker, "quorum.bootstrap=%s", addresses(d->ports, 0, d->nodes, text, sizeof text));
+	add_default(d, broker, "quorum.bootstrap=%s", d->quorum_addresses);
+	if (cluster->identity[0]) {
+		add_default(d, broker, "quorum.tls.certificate=%s", cluster->identity);
+		add_default(d, broker, "quorum.tls.key=%s", cluster->identity);
+		add_default(d, broker, "quorum.tls.ca=%s", cluster->ca);
+	}
 	if (d->workers)
 		add_default(d, broker, "workers=%d", d->workers);
 	if (d->brokers > 1)
@@ -593,7 +654,7 @@ static bool is_ready(void *user)
 {
 	const struct dev *d = user;
 
-	for (int i = 0; d->brokers == 0 && i < d->nodes; i++)
+	for (int i = 0; !d->startup && d->brokers == 0 && i < d->nodes; i++)
 		if (!dev_probe_quorum_has_leader(d->ports[i]))
 			return false;
 	if (d->startup && !dev_startup_poll(d->startup))
@@ -610,6 +671,8 @@ static void say_first_steps(const struct dev *d, bool is_offered)
 	const char *us = program_invocation_name;
 	char at[40] = "";
 
+	if (d->port == 0 && !is_offered)
+		return;
 	if (d->port != KAFKA_PORT && !is_offered)
 		snprintf(at, sizeof at, " --bootstrap 127.0.0.1:%d", d->port);
 	fprintf(stderr, "\n  In another terminal, try:\n"
@@ -620,10 +683,10 @@ static void say_first_steps(const struct dev *d, bool is_offered)
 
 static bool offer_to_local_commands(const struct dev *d)
 {
-	if (!d->is_in_container || !d->startup)
+	if (!d->is_in_container || !d->startup || d->startup_options.broker_tls)
 		return false;
-	return local_broker_offer(dev_launcher_loop(d->launcher), d->startup_options.broker_port,
-				  dev_startup_broker_key(d->startup));
+	return local_broker_offer(dev_launcher_loop(d->launcher), d->startup_options.broker_host,
+				  d->startup_options.broker_port, dev_startup_broker_key(d->startup));
 }
 
 /* Testcontainers, Quarkus and many scripts wait for one of these phrases in a container's log. */
@@ -633,6 +696,25 @@ static void say_kafkas_start_messages(const struct dev *d)
 		"moldau: ready, in the words of Kafka's log: Transitioning from RECOVERY to RUNNING; "
 		"Kafka Server started; Kafka broker started; [KafkaServer id=%d] started (kafka.server.KafkaServer)\n",
 		d->variables.kafka.node_id >= 0 && d->variables.kafka.settings.n > 0 ? d->variables.kafka.node_id : 1);
+}
+
+static void print_ready_line(const struct dev *d)
+{
+	const struct membership *membership = &d->variables.kafka.membership;
+	const char *host = "127.0.0.1";
+	int port = d->zookeeper_port ? d->zookeeper_port : d->ports[0];
+
+	if (d->brokers > 0 && d->port == 0) {
+		host = d->startup_options.broker_host;
+		port = d->startup_options.broker_port;
+	} else if (d->brokers > 0) {
+		port = d->port;
+	} else if (membership->kind == MEMBERSHIP_ZOOKEEPER_SERVER) {
+		port = membership->zookeeper.client_port;
+	} else if (membership->kind == MEMBERSHIP_KRAFT) {
+		port = membership->nodes[membership->self].port;
+	}
+	printf("ready %s:%d\n", host, port);
 }
 
 static void say_ready(void *user)
@@ -649,9 +731,8 @@ static void say_ready(void *user)
 	if (d->control.port)
 		dev_control_print_next_steps(&d->control, d->dir);
 
-	printf("ready 127.0.0.1:%d\n",
-	       d->brokers > 0 ? d->port : d->zookeeper_port ? d->zookeeper_port : d->ports[0]);
-	printf("quorum %s\n", addresses(d->ports, 0, d->nodes, text, sizeof text));
+	print_ready_line(d);
+	printf("quorum %s\n", d->quorum_addresses);
 	if (d->zookeeper_port)
 		printf("zookeeper %s\n", addresses(NULL, d->zookeeper_port, d->nodes, text, sizeof text));
 	for (int id = 1; d->brokers_given && id <= d->brokers; id++)
@@ -683,7 +764,7 @@ static bool ports_free(const struct dev *d)
 	for (int i = 0; d->zookeeper_port && i < d->nodes; i++)
 		if (!check_port_free(1, d->zookeeper_port + i, "choose another --zookeeper-port"))
 			return false;
-	for (int id = 1; id <= d->brokers; id++)
+	for (int id = 1; d->port > 0 && id <= d->brokers; id++)
 		if (!check_port_free(id, d->port, "choose another --port"))
 			return false;
 	for (int id = 1; d->registry.port && id <= d->brokers; id++)
@@ -706,6 +787,23 @@ static int choose_registry(struct dev *d, const struct cli *c)
 		if (sets(set, DEV_REGISTRY_SETTING))
 			listeners = strchr(set, '=') + 1;
 	return dev_registry_choose(&d->registry, c, listeners, d->brokers, is_default_on);
+}
+
+static bool begin_startup(struct dev *d)
+{
+	const struct dev_cluster *cluster = &d->variables.cluster;
+	char why[CONF_ERR_BYTES];
+	struct tls_os *tls;
+
+	if (cluster->identity[0]) {
+		if (tls_os_new(cluster->identity, cluster->identity, cluster->ca, TLS_CLIENT_NEED, &tls, why,
+			       sizeof why) != OK)
+			return die("the quorum's certificate cannot be used", why, NULL);
+		d->startup_options.quorum_tls = tls_os_port(tls);
+	}
+	if (d->startup_options.broker_port || cluster->is_shared)
+		d->startup = dev_startup_new(d->launcher, &d->startup_options);
+	return true;
 }
 
 /* options: moldau-dev.1 */
@@ -788,7 +886,11 @@ int cmd_dev(int argc, char **argv)
 		return CLI_USAGE;
 	}
 	d.workers = (int)cli_number(&c, "workers", default_workers(d.brokers), 1, WORKERS_MAX);
-	if (!dev_variables_load(&d.variables, &c, d.brokers) || !check_settings(&c, &d))
+	if (!dev_variables_load(&d.variables, &c, d.brokers))
+		return CLI_USAGE;
+	if (d.variables.cluster.is_shared && !d.variables.kafka.membership.has_broker)
+		d.brokers = 0;
+	if (!check_settings(&c, &d))
 		return CLI_USAGE;
 	int registry_status = choose_registry(&d, &c);
 
@@ -801,15 +903,13 @@ int cmd_dev(int argc, char **argv)
 	const struct dev_brokers brokers = { d.brokers, d.port, d.metrics_port, d.registry.url };
 
 	d.launcher = dev_launcher_new(&hooks);
-	if (ports_free(&d) && choose_quorum_ports(&d, &c) && quorum_lines(&d) && add_brokers(&d, &c) &&
+	if (ports_free(&d) && choose_quorum_ports(&d, &c) && add_quorum(&d) && add_brokers(&d, &c) &&
 	    (d.control.port == 0 || dev_control_add(&d.control, d.launcher, d.dir,
 						    &brokers))) {
 		write_quorum_restarts(&d);
-		d.startup_options.quorum_port = d.ports[0];
-		if (d.startup_options.broker_port)
-			d.startup = dev_startup_new(d.launcher, &d.startup_options);
-		status = dev_launcher_run(d.launcher);
+		if (begin_startup(&d))
+			status = dev_launcher_run(d.launcher);
 	}
 	remove_run_dirs(&d);
-	return status;
+	return d.variables.cluster.has_lost_claim ? CLI_USAGE : status;
 }

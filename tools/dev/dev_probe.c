@@ -2,16 +2,19 @@
 #include "dev_probe.h"
 
 #include <arpa/inet.h>
+#include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/be.h"
 #include "base/minmax.h"
+#include "os/net/listen_os.h"
 #include "wire/kafka_gen.h"
 #include "wire/mp.h"
 #include "wire/quorum_frame.h"
 
 #define TIMEOUT_US 500000
+#define ADDRESS_BYTES 300
 #define CLUSTER_BYTES_MAX 16384
 #define STATUS_BYTES_MAX 8192		/* holds the status of sixteen members with their addresses */
 #define NODE_FOLLOWER 0			/* states in a QF_STATUS response */
@@ -36,26 +39,54 @@ static bool receive_all(int fd, uint8_t *p, size_t len)
 	return true;
 }
 
-/* Sends one request. Stores at most cap bytes of the response, without its length word, and returns their number. */
+/* On Linux the timeout for sending also limits connect(). */
+static int connect_to(const struct sockaddr *address, socklen_t len, struct timeval timeout)
+{
+	int fd = socket(address->sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+	if (fd < 0)
+		return -1;
+	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
+	setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
+	if (connect(fd, address, len) == 0)
+		return fd;
+	close(fd);
+	return -1;
+}
+
+int dev_probe_connect(const char *host, int port, int timeout_s)
+{
+	struct resolved found[RESOLVED_MAX];
+	char address[ADDRESS_BYTES];
+	int fd = -1;
+
+	snprintf(address, sizeof address, "%s:%d", host, port);
+	int n = net_os_resolve_all(address, RESOLVE_NAME, found);
+
+	for (int i = 0; fd < 0 && i < n; i++)
+		fd = connect_to((struct sockaddr *)&found[i].address, found[i].len, (struct timeval){ timeout_s, 0 });
+	return fd;
+}
+
+uint32_t dev_probe_exchange(int fd, const uint8_t *request, size_t len, uint8_t *ret, uint32_t cap)
+{
+	uint8_t length[4];
+
+	if (send(fd, request, len, MSG_NOSIGNAL) != (ssize_t)len || !receive_all(fd, length, sizeof length))
+		return 0;
+	uint32_t n = min(be32_get(length), cap);
+
+	return receive_all(fd, ret, n) ? n : 0;
+}
+
 static uint32_t exchange(struct sockaddr_in address, const uint8_t *request, size_t len, uint8_t *ret, uint32_t cap)
 {
-	const struct timeval timeout = { .tv_usec = TIMEOUT_US };
-	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	uint8_t length[4];
-	uint32_t n = 0;
+	int fd = connect_to((struct sockaddr *)&address, sizeof address, (struct timeval){ .tv_usec = TIMEOUT_US });
 
 	if (fd < 0)
 		return 0;
-	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
-	setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
-	bool is_connected = connect(fd, (struct sockaddr *)&address, sizeof address) == 0;
-	ssize_t sent = is_connected ? send(fd, request, len, MSG_NOSIGNAL) : -1;
+	uint32_t n = dev_probe_exchange(fd, request, len, ret, cap);
 
-	if (sent == (ssize_t)len && receive_all(fd, length, sizeof length)) {
-		n = min(be32_get(length), cap);
-		if (!receive_all(fd, ret, n))
-			n = 0;
-	}
 	close(fd);
 	return n;
 }

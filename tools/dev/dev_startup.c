@@ -18,10 +18,11 @@
 #define BROKER_USER "1"			/* any number may log in with the broker key */
 #define FRAME_BYTES_MAX (16u << 20)
 #define REQUEST_TIMEOUT_MS 30000
+#define RETRY_US 100000			/* between requests that may fail for long */
 #define ENDPOINTS_OF_BROKERS 1
 #define CREATE_TOPICS_VERSION 4		/* the first with the broker's default for the partitions */
 
-enum step { READ_BROKER_KEY, AWAIT_BROKER, CREATE_TOPICS, DONE };
+enum step { AWAIT_QUORUM, READ_BROKER_KEY, AWAIT_BROKER, CREATE_TOPICS, DONE };
 
 struct dev_startup {
 	struct dev_startup_options options;
@@ -32,8 +33,23 @@ struct dev_startup {
 	enum step step;
 	bool is_waiting;		/* for a response */
 	uint32_t topics_done;
-	uint64_t next_report_us;
+	uint64_t next_report_us, next_request_us;
+	bool lacks_brokers;		/* for the replicas of the next topic */
 };
+
+static uint64_t now_us(const struct dev_startup *startup)
+{
+	struct clock *clock = startup->client_options.clock;
+
+	return clock->mono_us(clock);
+}
+
+static void retry_later(struct dev_startup *startup)
+{
+	startup->is_waiting = false;
+	if (startup->options.broker_id >= 0)
+		startup->next_request_us = now_us(startup) + RETRY_US;
+}
 
 static void on_broker_key(void *ctx, int err, int64_t zxid, const struct q_node *nodes, uint32_t n)
 {
@@ -48,7 +64,7 @@ static void on_broker_key(void *ctx, int err, int64_t zxid, const struct q_node 
 	startup->step = AWAIT_BROKER;
 }
 
-static void read_broker_key(struct dev_startup *startup)
+static bool is_quorum_ready(struct dev_startup *startup)
 {
 	if (startup->quorum && q_state(startup->quorum) == Q_EXPIRED) {
 		q_close(startup->quorum);
@@ -57,21 +73,24 @@ static void read_broker_key(struct dev_startup *startup)
 	if (!startup->quorum) {
 		const struct kafka_client_options *client = &startup->client_options;
 		static const struct q_events no_events;
-		char address[32];
 		const struct q_options options = {
-			.address_list = address,
+			.address_list = startup->options.quorum_addresses,
 			.session_timeout_ms = REQUEST_TIMEOUT_MS,
 			.name = "moldau dev",
 			.liveness_fd = -1,
+			.tls = startup->options.quorum_tls,
 		};
-
-		snprintf(address, sizeof address, "127.0.0.1:%d", startup->options.quorum_port);
 		int err = q_open(client->net, client->loop, client->clock, &options, &no_events, NULL,
 				 &startup->quorum);
 
 		must(err == OK);
 	}
-	if (q_state(startup->quorum) != Q_READY)
+	return q_state(startup->quorum) == Q_READY;
+}
+
+static void read_broker_key(struct dev_startup *startup)
+{
+	if (!is_quorum_ready(startup))
 		return;
 	startup->is_waiting = true;
 	q_get(startup->quorum, STR(AUTH_BROKER_KEY_PATH), false, on_broker_key, startup);
@@ -79,8 +98,9 @@ static void read_broker_key(struct dev_startup *startup)
 
 static int get_tls(void *ctx, struct net_tls **ret_tls)
 {
-	(void)ctx;
-	*ret_tls = NULL;
+	const struct dev_startup *startup = ctx;
+
+	*ret_tls = startup->options.broker_tls;
 	return OK;
 }
 
@@ -105,9 +125,10 @@ static void on_cluster_described(void *ctx, int err, const void *message)
 	struct dev_startup *startup = ctx;
 	const struct describe_cluster_response *response = message;
 
-	startup->is_waiting = false;
-	if (err == OK && response->brokers_n > 0)
-		advance(startup);
+	retry_later(startup);
+	for (int32_t i = 0; err == OK && i < response->brokers_n; i++)
+		if (startup->options.broker_id < 0 || response->brokers[i].broker_id == startup->options.broker_id)
+			advance(startup);
 }
 
 static void describe_cluster(struct dev_startup *startup)
@@ -125,11 +146,17 @@ static void on_topic_created(void *ctx, int err, const void *message)
 	const struct create_topics_response *response = message;
 
 	if (err != OK || response->topics_n != 1 || kafka_error_retriable(response->topics[0].error_code)) {
-		startup->is_waiting = false;
+		retry_later(startup);
 		return;
 	}
 	int16_t code = response->topics[0].error_code;
 
+	/* The other containers may not have started yet. */
+	startup->lacks_brokers = code == KAFKA_INVALID_REPLICATION_FACTOR && startup->options.broker_id >= 0;
+	if (startup->lacks_brokers) {
+		retry_later(startup);
+		return;
+	}
 	if (code == KAFKA_NONE || code == KAFKA_TOPIC_ALREADY_EXISTS) {
 		startup->is_waiting = false;
 		startup->topics_done++;
@@ -153,7 +180,7 @@ static void create_next_topic(struct dev_startup *startup)
 	__typeof__(*request.topics) topic = {
 		.name = wanted->name,
 		.num_partitions = wanted->partitions,
-		.replication_factor = 1,
+		.replication_factor = wanted->replicas > 1 ? wanted->replicas : 1,
 	};
 	__typeof__(*topic.configs) policy = { .name = STR("cleanup.policy"), .value = wanted->cleanup_policy };
 
@@ -175,6 +202,8 @@ struct dev_startup *dev_startup_new(struct dev_launcher *launcher, const struct 
 
 	startup->options = *options;
 	startup->step = options->is_secured ? READ_BROKER_KEY : AWAIT_BROKER;
+	if (options->broker_port == 0)
+		startup->step = AWAIT_QUORUM;
 	startup->client_options = (struct kafka_client_options){
 		.net = net_os_new(loop, FRAME_BYTES_MAX),
 		.loop = loop_os_port(loop),
@@ -184,7 +213,9 @@ struct dev_startup *dev_startup_new(struct dev_launcher *launcher, const struct 
 		.security = &security,
 		.security_ctx = startup,
 	};
-	startup->broker = kafka_client_new(&startup->client_options, STR("127.0.0.1"), (uint16_t)options->broker_port);
+	if (options->broker_port > 0)
+		startup->broker = kafka_client_new(&startup->client_options, str_of(options->broker_host),
+						   (uint16_t)options->broker_port);
 	log_os_least("error");		/* connections are refused until the processes listen */
 	return startup;
 }
@@ -194,7 +225,8 @@ static void close_connections(struct dev_startup *startup)
 	if (startup->quorum)
 		q_close(startup->quorum);
 	startup->quorum = NULL;
-	kafka_client_free(startup->broker);
+	if (startup->broker)
+		kafka_client_free(startup->broker);
 	startup->broker = NULL;
 	log_os_least("info");
 }
@@ -202,27 +234,39 @@ static void close_connections(struct dev_startup *startup)
 static void report_long_wait(struct dev_startup *startup)
 {
 	static const char *const awaited[] = {
+		[AWAIT_QUORUM] = "the quorum",
 		[READ_BROKER_KEY] = "the broker key",
 		[AWAIT_BROKER] = "the broker",
 		[CREATE_TOPICS] = "the topics",
 		[DONE] = "the control plane",
 	};
-	struct clock *clock = startup->client_options.clock;
-	uint64_t now_us = clock->mono_us(clock);
+	bool is_first = startup->next_report_us == 0;
 
-	if (now_us < startup->next_report_us)
+	if (now_us(startup) < startup->next_report_us)
 		return;
-	if (startup->next_report_us > 0)
+	startup->next_report_us = now_us(startup) + CLI_STILL_WAITING_S * UINT64_C(1000000);
+	if (is_first)
+		return;
+	if (startup->lacks_brokers)
+		fprintf(stderr, "moldau: still waiting for as many brokers as KAFKA_CREATE_TOPICS has replicas\n");
+	else if (startup->options.broker_id >= 0 && startup->step < CREATE_TOPICS)
+		fprintf(stderr, "moldau: still waiting for %s. The quorum at %s must run Moldau's image, with the same "
+				SECRET_VARIABLE " if one is set. A new quorum needs all its nodes.\n",
+			awaited[startup->step], startup->options.quorum_addresses);
+	else
 		fprintf(stderr, "moldau: still waiting for %s\n", awaited[startup->step]);
-	startup->next_report_us = now_us + CLI_STILL_WAITING_S * UINT64_C(1000000);
 }
 
 bool dev_startup_poll(struct dev_startup *startup)
 {
 	report_long_wait(startup);
-	if (startup->is_waiting)
+	if (startup->is_waiting || now_us(startup) < startup->next_request_us)
 		return false;
 	switch (startup->step) {
+	case AWAIT_QUORUM:
+		if (is_quorum_ready(startup))
+			startup->step = DONE;
+		return false;
 	case READ_BROKER_KEY:
 		read_broker_key(startup);
 		return false;

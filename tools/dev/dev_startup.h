@@ -1,5 +1,6 @@
 /*
- * dev_startup.h - waits until the one broker of `moldau dev` serves clients, and creates its initial topics.
+ * dev_startup.h - waits until the one broker of `moldau dev` serves clients, and creates its initial topics. In a
+ * container without a broker, it waits until the quorum serves.
  *
  * It connects to the inter-broker listener. If the broker is secured, it logs in with the broker key from the quorum,
  * so that it needs no user and no ACL.
@@ -13,9 +14,14 @@
 #include "variables/variables.h"
 
 struct dev_startup;
+struct net_tls;
 
 struct dev_startup_options {
-	int quorum_port, broker_port;		/* on 127.0.0.1 */
+	const char *quorum_addresses;		/* HOST:PORT,...; borrowed */
+	char broker_host[MEMBERSHIP_HOST_BYTES];
+	int broker_port;			/* 0: there is no broker */
+	struct net_tls *quorum_tls, *broker_tls;	/* NULL: none */
+	int32_t broker_id;			/* -1: it is the only one */
 	bool is_secured;
 	const struct initial_topic *topics;	/* borrowed */
 	uint32_t topics_n;

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -11,6 +12,7 @@
 #include "dev_volume.h"
 #include "meta/file_retention.h"
 #include "os/disk/file_os.h"
+#include "os/net/probe_os.h"
 #include "os/shm_os.h"
 
 #define OPTION "kafka-variables"
@@ -28,6 +30,12 @@ static char *read_file(void *ctx, const char *path)
 {
 	(void)ctx;
 	return file_read_text(path, NULL);
+}
+
+static bool is_local(void *ctx, const char *host)
+{
+	(void)ctx;
+	return probe_os_locate(host) == PROBE_LOCAL;
 }
 
 static bool sets(const char *setting, const char *name)
@@ -87,6 +95,7 @@ static void choose_ids(struct kafka_variables *kafka, const struct cli *c, const
 {
 	struct properties meta = { 0 };
 	char path[PATH_BYTES], unused[CONF_ERR_BYTES], given[16];
+	int64_t stored_id;
 
 	snprintf(given, sizeof given, "%d", kafka->node_id);
 	find_meta_file(c, dir, path);
@@ -98,11 +107,24 @@ static void choose_ids(struct kafka_variables *kafka, const struct cli *c, const
 		printable_line(stderr, "moldau: the broker keeps the node id %s of its stored data", node->value);
 	if (cluster && kafka->cluster_id[0] && strcmp(cluster->value, kafka->cluster_id) != 0)
 		printable_line(stderr, "moldau: the cluster keeps the id %s of its stored data", cluster->value);
-	if (node || kafka->node_id >= 0)
-		properties_set(&kafka->settings, "node.id", strlen("node.id"), node ? node->value : given);
+	else if (kafka->is_cluster_id_altered)
+		printable_line(stderr, "moldau: the cluster id is %s. CLUSTER_ID is the same UUID, but its last "
+				       "character has extra bits, which Moldau cannot store.",
+			       kafka->cluster_id);
+	if (node && conf_parse_int(str_of(node->value), &stored_id))
+		kafka->node_id = (int32_t)stored_id;
 	if (dev_directory_has(dir, "quorum") || dev_directory_has(dir, "quorum-1"))
 		kafka->cluster_id[0] = 0;
 	properties_release(&meta);
+}
+
+static void set_node_id(struct kafka_variables *kafka)
+{
+	char id[16];
+
+	snprintf(id, sizeof id, "%d", kafka->node_id);
+	if (kafka->node_id >= 0 && kafka->membership.has_broker)
+		properties_set(&kafka->settings, "node.id", strlen("node.id"), id);
 }
 
 static bool add_loopback_listener(struct kafka_variables *kafka)
@@ -122,30 +144,65 @@ static bool add_loopback_listener(struct kafka_variables *kafka)
 	return true;
 }
 
-static bool translate(struct kafka_variables *kafka, const struct properties *own_listeners)
+/* These options describe a whole cluster in one place. */
+static bool has_options_of_whole_cluster(const struct cli *c)
 {
+	return cli_has(c, "brokers") || cli_has(c, "quorum") || cli_has(c, "zookeeper-port") ||
+	       cli_has(c, "control-port");
+}
+
+static bool keep_cluster_whole(struct membership *membership)
+{
+	bool is_only_controller = membership->nodes_n == 1 && membership->self == 0 && membership->has_broker;
+
+	if (membership->kind == MEMBERSHIP_ZOOKEEPER_CLIENT) {
+		printable_line(stderr, "moldau: this container is a cluster of its own, and does not use ZooKeeper");
+	} else if (membership->kind != MEMBERSHIP_ALONE && !is_only_controller) {
+		cli_error("the variables describe one of several containers, but the options a whole cluster", NULL,
+			  "Leave out --brokers, --quorum, --zookeeper-port and --control-port.");
+		return false;
+	}
+	membership->kind = MEMBERSHIP_ALONE;
+	return true;
+}
+
+static bool translate(struct kafka_variables *kafka, const struct cli *c, const struct properties *own_listeners)
+{
+	char host_name[MEMBERSHIP_HOST_BYTES] = "";
+	bool is_whole = has_options_of_whole_cluster(c);
+	bool is_new = !dev_directory_has(cli_value(c, "dir", DEV_DEFAULT_DIR), "broker");
+
+	(void)gethostname(host_name, sizeof host_name - 1);
+	/* A name server that does not respond must not delay the start by the usual ten seconds. */
+	if (cli_has(c, "container"))
+		setenv("RES_OPTIONS", "timeout:1 attempts:2", 0);
 	const struct kafka_variables_input input = {
 		.environment = (const char *const *)environ,
 		.own_listeners = own_listeners,
 		.read_file = read_file,
+		.is_local = is_local,
+		.host_name = host_name,
+		.may_be_zookeeper = cli_has(c, "container") && is_new && !is_whole && !own_listeners,
 	};
 
 	if (kafka_variables_read(&input, kafka))
-		return true;
+		return !is_whole || keep_cluster_whole(&kafka->membership);
 	cli_error("Kafka's environment variables cannot be applied", kafka->error, NULL);
 	return false;
 }
 
 static bool choose_directory(struct dev_variables *variables, const struct cli *c, const struct kafka_variables *kafka)
 {
-	return cli_has(c, "dir") || dev_volume_choose_directory(kafka->log_dirs, variables->dir);
+	bool is_zookeeper = kafka->membership.kind == MEMBERSHIP_ZOOKEEPER_SERVER;
+
+	return cli_has(c, "dir") || dev_volume_choose_directory(kafka->log_dirs, is_zookeeper, variables->dir);
 }
 
 /* The variables describe one broker. Several brokers start without them, unless that would drop their security. */
 static bool load_for_several_brokers(struct dev_variables *variables, const struct cli *c)
 {
 	struct kafka_variables kafka;
-	bool ok = translate(&kafka, NULL) && choose_directory(variables, c, &kafka);
+	bool ok = translate(&kafka, c, NULL) && choose_directory(variables, c, &kafka);
 
 	if (ok && kafka.is_secured) {
 		cli_error("the security settings in Kafka's environment variables apply to one broker only", NULL,
@@ -238,14 +295,24 @@ static bool withhold_retention(struct properties *settings, const struct cli *c,
 	return has_removed;
 }
 
+static bool check_one_replica(const struct kafka_variables *kafka)
+{
+	for (uint32_t i = 0; i < kafka->topics_n; i++) {
+		if (kafka->topics[i].replicas <= 1)
+			continue;
+		cli_error("KAFKA_CREATE_TOPICS asks for several replicas, but this broker is a cluster of its own",
+			  NULL, "Set the third field of each entry to 1.");
+		return false;
+	}
+	return true;
+}
+
 static bool load(struct dev_variables *variables, const struct cli *c, const struct properties *own_listeners)
 {
 	struct kafka_variables *kafka = &variables->kafka;
 	const char *dir = variables->dir;
 
-	if (!translate(kafka, own_listeners))
-		return false;
-	if (kafka->has_listeners && !add_loopback_listener(kafka))
+	if (!translate(kafka, c, own_listeners))
 		return false;
 	if (kafka->skipped.len > 0)
 		printable_line(stderr, "moldau: skipped these variables, which have no effect here: %.*s",
@@ -253,11 +320,18 @@ static bool load(struct dev_variables *variables, const struct cli *c, const str
 	if (!choose_directory(variables, c, kafka))
 		return false;
 	choose_ids(kafka, c, dir);
+	if (!dev_cluster_decide(&variables->cluster, kafka, dir))
+		return false;
+	if (!variables->cluster.is_shared && !check_one_replica(kafka))
+		return false;
+	if (!variables->cluster.is_shared && kafka->has_listeners && !add_loopback_listener(kafka))
+		return false;
+	set_node_id(kafka);
 	drop_overridden(&kafka->settings, c);
 	variables->marks_directory = true;
 	if (dev_directory_has_data(dir) && !dev_directory_has(dir, MARKER_FILE))
 		variables->marks_directory = !withhold_retention(&kafka->settings, c, dir);
-	if (kafka_variables_are_present((const char *const *)environ))
+	if (variables->cluster.is_shared || kafka_variables_are_present((const char *const *)environ))
 		report_data_directory(dir);
 	return true;
 }

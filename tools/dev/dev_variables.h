@@ -9,16 +9,21 @@
 
 #include <limits.h>
 
+#include "dev_cluster.h"
 #include "tools/cli.h"
 #include "variables/variables.h"
 
 struct dev_variables {			/* starts zeroed, and lives until the process exits */
 	struct kafka_variables kafka;
+	struct dev_cluster cluster;
 	char dir[PATH_MAX];		/* the data directory: --dir, or the choice of dev_volume.h */
 	bool marks_directory;
 };
 
-/* Reads the environment, chooses the data directory, and lists the skipped variables. False: an error was printed. */
+/*
+ * Reads the environment, lists the skipped variables, and chooses the data directory and the cluster. False: an error
+ * was printed.
+ */
 bool dev_variables_load(struct dev_variables *variables, const struct cli *c, int brokers);
 /* Whether a variable sets the setting of this NAME=VALUE. */
 bool dev_variables_override(const struct dev_variables *variables, const char *setting);

@@ -12,6 +12,8 @@
 
 /* The defaults of Confluent, Apache Kafka, Bitnami, Debezium and wurstmeister. make-rootfs has them too. */
 #define IMAGES_LOG_DIRS "/var/lib/kafka/data,/tmp/kraft-combined-logs,/tmp/kafka-logs,/bitnami/kafka/data,/kafka/data"
+/* Those of ZooKeeper in the images of Confluent, Apache ZooKeeper, Bitnami and Debezium. */
+#define ZOOKEEPER_DATA_DIRS "/var/lib/zookeeper/data,/data,/bitnami/zookeeper/data,/zookeeper/data"
 
 struct search {
 	char log_dir[VOLUME_BYTES];
@@ -72,11 +74,17 @@ static bool check_new_volume(const struct search *search)
 			  "Mount an empty volume there. To keep the records, see docs/operating/migration.md.");
 		return false;
 	}
+	if (dev_directory_has(search->log_dir, "version-2")) {
+		cli_error("this volume contains the data of Apache ZooKeeper, which the container does not import",
+			  search->volume,
+			  "Mount an empty volume there. To keep the data, see docs/reference/zookeeper.md.");
+		return false;
+	}
 	if (access(search->volume, W_OK | X_OK) == 0)
 		return true;
 	snprintf(hint, sizeof hint, "Let the user %u write to it, or mount the volume at /var/lib/moldau instead.",
 		 (unsigned)geteuid());
-	cli_error("cannot write to the volume at Kafka's log directory", search->volume, hint);
+	cli_error("cannot write to the volume for the data", search->volume, hint);
 	return false;
 }
 
@@ -92,17 +100,18 @@ static bool keep_default_directory(const struct search *search, const char *on_v
 	return true;
 }
 
-bool dev_volume_choose_directory(const char *log_dirs, char ret[PATH_MAX])
+bool dev_volume_choose_directory(const char *log_dirs, bool is_zookeeper, char ret[PATH_MAX])
 {
 	char cwd[PATH_MAX], on_volume[PATH_MAX];
 	struct search search = { .cwd = cwd };
+	const char *defaults = is_zookeeper ? ZOOKEEPER_DATA_DIRS : IMAGES_LOG_DIRS;
 
 	snprintf(ret, PATH_MAX, DEV_DEFAULT_DIR);
 	if (!getcwd(cwd, sizeof cwd)) {
 		cli_error("cannot find the working directory", strerror(errno), NULL);
 		return false;
 	}
-	if (!find_volume(&search, log_dirs ? log_dirs : "") && !find_volume(&search, IMAGES_LOG_DIRS))
+	if (!find_volume(&search, log_dirs ? log_dirs : "") && !find_volume(&search, defaults))
 		return true;
 	snprintf(on_volume, sizeof on_volume, "%s/" DEV_DEFAULT_DIR, search.volume);
 	if (dev_directory_has_data(DEV_DEFAULT_DIR))

@@ -13,8 +13,11 @@
 
 #define DEV_DEFAULT_DIR "moldau-data"
 
-/* log_dirs: the value of Kafka's variable, or NULL. False: an error was printed. */
-bool dev_volume_choose_directory(const char *log_dirs, char ret[PATH_MAX]);
+/*
+ * log_dirs: the value of Kafka's variable, or NULL. is_zookeeper: the container replaces ZooKeeper, and takes its
+ * volume. False: an error was printed.
+ */
+bool dev_volume_choose_directory(const char *log_dirs, bool is_zookeeper, char ret[PATH_MAX]);
 bool dev_directory_has(const char *dir, const char *name);
 /* Whether `moldau dev` has run in this directory. */
 bool dev_directory_has_data(const char *dir);

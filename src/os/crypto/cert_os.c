@@ -81,10 +81,11 @@ static bool random_serial(X509 *cert)
 	return ok;
 }
 
-/* A key and an unsigned certificate for it. */
+/* An unsigned certificate for p->key, which is generated if it is NULL. */
 static bool begin(struct pair *p, const char *unit, const char *name, int64_t lifetime_s)
 {
-	p->key = EVP_EC_gen("P-256");
+	if (!p->key)
+		p->key = EVP_EC_gen("P-256");
 	p->cert = X509_new();
 	return p->key && p->cert && X509_set_version(p->cert, X509_VERSION_3) == 1 && random_serial(p->cert) &&
 	       X509_gmtime_adj(X509_getm_notBefore(p->cert), -SKEW_S) &&
@@ -314,6 +315,24 @@ char *cert_os_create_authority(const char *name)
 {
 	struct pair ca = { NULL, NULL };
 	char *text = make_ca(&ca, name) ? format_pem(&ca) : NULL;
+
+	pair_free(&ca);
+	return text;
+}
+
+char *cert_os_derive_authority(const char *name, const uint8_t key[CERT_KEY_BYTES])
+{
+	/* An ECPrivateKey of RFC 5915 on P-256. It lacks the public key, which OpenSSL then computes. */
+	static const uint8_t before[] = { 0x30, 0x31, 0x02, 0x01, 0x01, 0x04, CERT_KEY_BYTES };
+	static const uint8_t after[] = { 0xa0, 0x0a, 0x06, 0x08, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x03, 0x01, 0x07 };
+	uint8_t der[sizeof before + CERT_KEY_BYTES + sizeof after];
+	const uint8_t *at = der;
+
+	memcpy(der, before, sizeof before);
+	memcpy(der + sizeof before, key, CERT_KEY_BYTES);
+	memcpy(der + sizeof before + CERT_KEY_BYTES, after, sizeof after);
+	struct pair ca = { NULL, d2i_PrivateKey(EVP_PKEY_EC, NULL, &at, sizeof der) };
+	char *text = ca.key && make_ca(&ca, name) ? format_pem(&ca) : NULL;
 
 	pair_free(&ca);
 	return text;

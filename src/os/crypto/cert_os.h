@@ -30,6 +30,9 @@ int cert_os_issue(const char *dir, struct cert_wish *w, bool *ret_new_ca, char *
  * certificate file and a key file. Each call returns text for mem_free(), or NULL.
  */
 char *cert_os_create_authority(const char *name);
+#define CERT_KEY_BYTES 32
+/* An authority with this private key. All that have the same name and key accept each other's certificates. */
+char *cert_os_derive_authority(const char *name, const uint8_t key[CERT_KEY_BYTES]);
 /* A new identity that the identity `authority` has signed, with the intermediate CAs. w->days is not used. */
 char *cert_os_sign(const char *authority, const struct cert_wish *w, int64_t lifetime_s);
 /* The first certificate in the text, without anything else. NULL: there is none, or it is not a CA's. */

@@ -71,8 +71,7 @@ def test_the_examples_of_the_manual():
                                for block in re.findall(r"```yaml\n(.*?)```", page, re.DOTALL))
     with container(before):
         assert describe("kafka:29092")[1:] == ("1@kafka:29092", {})
-        assert log().splitlines()[0].endswith(
-            ": KAFKA_CONTROLLER_QUORUM_VOTERS, KAFKA_INTER_BROKER_LISTENER_NAME, KAFKA_PROCESS_ROLES")
+        assert "skipped" not in log()
     with container(after):
         assert describe("127.0.0.1:9092")[1:] == ("1@localhost:9092", {"orders": 3, "customers": 1})
         assert "compact" in moldau("topics", "describe", "customers").stdout
@@ -94,6 +93,13 @@ def test_arguments_win_and_stored_data_keeps_its_ids():
     with container(variables, "--set", "num.partitions=4"):
         assert describe("127.0.0.1:9092") == (CLUSTER_ID, "0@localhost:2", {"a": 2, "b": 4})
         assert "keeps the node id 0" in log() and f"keeps the id {CLUSTER_ID}" in log()
+
+
+@isolated
+def test_bitnamis_defaults_and_an_id_that_cannot_be_stored():
+    with container({"ALLOW_PLAINTEXT_LISTENER": "yes", "CLUSTER_ID": "MkU3OEVBNTcwNTJENDM2Qk"}):
+        cluster_id, broker, _ = describe("127.0.0.1:9092")
+        assert broker.startswith(f"1@{os.uname().nodename}") and f"the cluster id is {cluster_id}" in log()
 
 
 @isolated

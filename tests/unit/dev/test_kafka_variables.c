@@ -15,6 +15,7 @@
 
 static const char *const *files;	/* path, text, path, ... */
 static const struct properties *own_listeners;
+static const char *local_name;		/* resolves to this container */
 static struct kafka_variables result;
 
 static char *read_file(void *ctx, const char *path)
@@ -26,9 +27,22 @@ static char *read_file(void *ctx, const char *path)
 	return NULL;
 }
 
+static bool is_local(void *ctx, const char *host)
+{
+	(void)ctx;
+	return local_name && strcmp(host, local_name) == 0;
+}
+
 static bool translate(const char *const *environment)
 {
-	const struct kafka_variables_input input = { environment, own_listeners, read_file, NULL };
+	const struct kafka_variables_input input = {
+		.environment = environment,
+		.own_listeners = own_listeners,
+		.read_file = read_file,
+		.is_local = is_local,
+		.host_name = "container",
+		.may_be_zookeeper = true,
+	};
 
 	kafka_variables_release(&result);
 	bool ok = kafka_variables_read(&input, &result);
@@ -71,6 +85,7 @@ Test(kafka_variables, listeners)
 		  "PLAINTEXT://0.0.0.0:19092,SSL://0.0.0.0:1", "PLAINTEXT://[::1]:19092, SSL://a:1" },
 		{ "KAFKA_CFG_ADVERTISED_LISTENERS=PLAINTEXT://a:19092", "", "PLAINTEXT://0.0.0.0:9092",
 		  "PLAINTEXT://a:19092" },
+		{ "KAFKA_CFG_NUM_PARTITIONS=2", "", "PLAINTEXT://0.0.0.0:9092", "" },
 		{ "KAFKA_LISTENERS=PLAINTEXT://:1", "KAFKA_ADVERTISED_LISTENERS=", "PLAINTEXT://:1", "" },
 		{ "KAFKA_ADVERTISED_HOST_NAME=a", "KAFKA_PORT=tcp://10.0.0.1:1", "PLAINTEXT://0.0.0.0:9092",
 		  "PLAINTEXT://a:9092" },
@@ -115,16 +130,133 @@ Test(kafka_variables, names_and_ids)
 	expect_setting("num.partitions", "3");
 	expect_setting("ssl.principal.mapping.rules", "a\\b\n");
 	expect_setting("ssl.keystore.key", "a\nb");
-	expect_skipped("KAFKA_HEAP_OPTS, KAFKA_NUM_PARTITIONS, KAFKA_SSL_KEY_PASSWORD, "
-		       "KAFKA_ZOOKEEPER_CONNECT");
+	expect_skipped("KAFKA_HEAP_OPTS, KAFKA_NUM_PARTITIONS, KAFKA_SSL_KEY_PASSWORD");
 	cr_assert_eq(result.node_id, 0);
 	cr_assert_str_eq(result.cluster_id, "AAAAAAAAAAAAAAAAAAAAAQ");
+	cr_assert(result.is_cluster_id_altered);
 	accept_variables(LIST("KAFKA_KRAFT_CLUSTER_ID=any-text", "KAFKA_BROKER_ID=-1"));
 	cr_assert(result.node_id == -1 && !result.cluster_id[0]);
 	refuse_variables(LIST("KAFKA_NODE_ID=one"), "KAFKA_NODE_ID must be a number");
-	refuse_variables(LIST("KAFKA_NUM_PARTITIONS=" SECRET), "KAFKA_NUM_PARTITIONS has an invalid value");
-	refuse_variables(LIST("KAFKA_PROCESS_ROLES=controller"), "without a broker");
-	refuse_variables(LIST("KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:1,2@b:1"), "several nodes");
+	refuse_variables(LIST("KAFKA_NUM_PARTITIONS=" SECRET), "PARTITIONS has an invalid value: Not a number");
+}
+
+static void expect_membership(enum membership_kind kind, int self, bool has_broker, const char *nodes)
+{
+	const struct membership *m = &result.membership;
+	char text[512] = "";
+
+	for (int i = 0, at = 0; i < m->nodes_n; i++)
+		at += snprintf(text + at, sizeof text - (size_t)at, "%s%d@%s:%d", i ? "," : "", m->nodes[i].id,
+			       m->nodes[i].host, m->nodes[i].port);
+	cr_assert_str_eq(text, nodes, "the nodes are %s", text);
+	cr_assert(m->kind == kind && m->self == self && m->has_broker == has_broker, "%s: kind %d, self %d", nodes,
+		  m->kind, m->self);
+}
+
+#define VOTERS "KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093, 2@b:9093"
+#define ONE_VOTER "KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093"
+#define COMBINED "KAFKA_PROCESS_ROLES=broker,controller"
+#define BOTH_LISTENERS "KAFKA_LISTENERS=SSL://:1,PLAINTEXT://:2,CONTROLLER://:9093"
+#define PLAIN_LISTENERS "KAFKA_LISTENERS=PLAINTEXT://:2,CONTROLLER://:9093"
+#define SHARED_SECRET SECRET_VARIABLE "=" SECRET SECRET SECRET
+
+Test(kafka_variables, roles_and_voters)
+{
+	accept_variables(LIST(VOTERS, COMBINED, "KAFKA_NODE_ID=2", BOTH_LISTENERS));
+	expect_membership(MEMBERSHIP_KRAFT, 1, true, "1@a:9093,2@b:9093");
+	expect_setting("controller.listener.names", "CONTROLLER");
+	expect_setting("inter.broker.listener.name", "PLAINTEXT");
+	expect_skipped("");
+	accept_variables(LIST(VOTERS, "KAFKA_PROCESS_ROLES=controller", "KAFKA_NODE_ID=1"));
+	expect_membership(MEMBERSHIP_KRAFT, 0, false, "1@a:9093,2@b:9093");
+	accept_variables(LIST(ONE_VOTER, "KAFKA_PROCESS_ROLES=broker", "KAFKA_NODE_ID=1"));
+	expect_membership(MEMBERSHIP_KRAFT, -1, true, "1@a:9093");
+	accept_variables(LIST("KAFKA_INITIAL_CONTROLLERS=0@a:1:AAAAAAAAAAAAAAAAAAAAAQ,1@b:1:BBBBBBBBBBBBBBBBBBBBBQ",
+			      COMBINED, "KAFKA_NODE_ID=0"));
+	expect_membership(MEMBERSHIP_KRAFT, 0, true, "0@a:1,1@b:1");
+	refuse_variables(LIST("KAFKA_PROCESS_ROLES=controller"), "no variable lists the controllers");
+	refuse_variables(LIST(VOTERS, "KAFKA_PROCESS_ROLES=controller", "KAFKA_NODE_ID=3"), "does not list this");
+	refuse_variables(LIST(VOTERS, "KAFKA_PROCESS_ROLES=broker"), "needs KAFKA_NODE_ID");
+	refuse_variables(LIST("KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:1,1@b:1"), "different controllers");
+	refuse_variables(LIST(PLAIN_LISTENERS), "KAFKA_CONTROLLER_LISTENER_NAMES");
+}
+
+/* Each of several containers would otherwise found a cluster of its own. */
+Test(kafka_variables, a_controller_without_an_id_is_the_container_that_has_its_address)
+{
+	const char *const *environment = LIST("KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=a:9093", COMBINED,
+					      "KAFKA_NODE_ID=7", PLAIN_LISTENERS,
+					      "KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER");
+
+	accept_variables(environment);
+	expect_membership(MEMBERSHIP_KRAFT, -1, true, "1@a:9093");
+	local_name = "a";
+	accept_variables(environment);
+	expect_membership(MEMBERSHIP_KRAFT, 0, true, "1@a:9093");
+}
+
+Test(kafka_variables, the_only_controller_opens_its_quorum_only_if_others_can_safely_join)
+{
+	accept_variables(LIST(ONE_VOTER, PLAIN_LISTENERS));
+	cr_assert_eq(result.membership.kind, MEMBERSHIP_KRAFT);
+	accept_variables(LIST(ONE_VOTER, BOTH_LISTENERS, SHARED_SECRET));
+	cr_assert_eq(result.membership.kind, MEMBERSHIP_KRAFT);
+	accept_variables(LIST(ONE_VOTER, BOTH_LISTENERS));
+	cr_assert_eq(result.membership.kind, MEMBERSHIP_ALONE);
+	accept_variables(LIST("KAFKA_CONTROLLER_QUORUM_VOTERS=1@localhost:9093", PLAIN_LISTENERS));
+	cr_assert_eq(result.membership.kind, MEMBERSHIP_ALONE);
+	accept_variables(LIST(ONE_VOTER, PLAIN_LISTENERS, "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:2"));
+	cr_assert_eq(result.membership.kind, MEMBERSHIP_ALONE);
+}
+
+Test(kafka_variables, which_clusters_need_a_secret)
+{
+	static const struct {
+		const char *listeners, *other;
+		bool needs_secret;
+	} rows[] = {
+		{ PLAIN_LISTENERS, "", false },
+		{ BOTH_LISTENERS, "", false },
+		{ "KAFKA_LISTENERS=SSL://:1", "", true },
+		{ "KAFKA_LISTENERS=SASL_PLAINTEXT://:1,PLAINTEXT://localhost:2", "", true },
+		{ PLAIN_LISTENERS, "KAFKA_AUTHORIZER_CLASS_NAME=kafka.security.authorizer.AclAuthorizer", true },
+		{ PLAIN_LISTENERS, "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", true },
+	};
+
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		accept_variables(LIST(VOTERS, "KAFKA_NODE_ID=1", rows[i].listeners, rows[i].other));
+		cr_assert_eq(result.membership.needs_secret, rows[i].needs_secret, "row %zu", i);
+	}
+	refuse_variables(LIST(SECRET_VARIABLE "=" SECRET), "at least 16 characters");
+}
+
+Test(kafka_variables, zookeeper)
+{
+	static const char *const ensembles[][2] = {
+		{ "ZOOKEEPER_SERVER_ID=2", "ZOOKEEPER_SERVERS=z1:2888:3888;z2:2888:3888" },
+		{ "ZOO_SERVER_ID=2", "ZOO_SERVERS=z1:2888:3888::1,0.0.0.0:2888:3888::2" },
+		{ "ZOO_MY_ID=2", "ZOO_SERVERS=server.1=z1:2888:3888;2181 server.2=z2:2888:3888:participant;2181\n" },
+	};
+
+	local_name = "z2";
+	for (size_t i = 0; i < sizeof ensembles / sizeof *ensembles; i++) {
+		accept_variables(LIST(ensembles[i][0], ensembles[i][1]));
+		expect_membership(MEMBERSHIP_ZOOKEEPER_SERVER, 1, false, "1@z1:2888,2@z2:2888");
+	}
+	accept_variables(LIST("ZOO_MY_ID=1", "ZOO_SERVERS=server.1=0.0.0.0:1:2;0.0.0.0:2182 server.2=b:1:2;2181"));
+	expect_membership(MEMBERSHIP_ZOOKEEPER_SERVER, 0, false, "1@container:1,2@b:1");
+	cr_assert_eq(result.membership.zookeeper.client_port, 2182);
+	refuse_variables(LIST(ensembles[0][1]), "does not list this server");
+	refuse_variables(LIST("ZOO_ENABLE_AUTH=yes"), "ZOO_ENABLE_AUTH asks for");
+	accept_variables(LIST("ZOO_PORT=tcp://10.0.0.1:2181"));
+	cr_assert_eq(result.membership.kind, MEMBERSHIP_ALONE);
+
+	local_name = "zookeeper";
+	accept_variables(LIST(JAAS_FILE));
+	cr_assert(result.membership.kind == MEMBERSHIP_ZOOKEEPER_SERVER && result.membership.needs_secret);
+	accept_variables(LIST("ZOOKEEPER_CLIENT_PORT=2181", "KAFKA_ZOOKEEPER_CONNECT=a,[::1]:2/x/y"));
+	expect_membership(MEMBERSHIP_ZOOKEEPER_CLIENT, -1, true, "0@a:2181,1@[::1]:2");
+	cr_assert(str_is(result.membership.zookeeper.chroot, "x/y"));
 }
 
 Test(kafka_variables, security_that_cannot_be_honoured)
@@ -190,6 +322,23 @@ Test(kafka_variables, bitnami_users)
 	refuse_variables(LIST(SASL_LISTENER, "KAFKA_CLIENT_PASSWORDS=" SECRET "\""), "quotation marks");
 }
 
+Test(kafka_variables, bitnamis_inter_broker_user_needs_a_password_and_stays_on_its_listener)
+{
+	const char *listeners = "KAFKA_CFG_LISTENERS=SASL_SSL://:1,SASL_PLAINTEXT://:2";
+	const char *inter_broker = "KAFKA_CFG_INTER_BROKER_LISTENER_NAME=SASL_PLAINTEXT";
+	const char *user = "KAFKA_INTER_BROKER_USER=b", *password = "KAFKA_INTER_BROKER_PASSWORD=y";
+
+	accept_variables(LIST(listeners, inter_broker, user, password, "KAFKA_CLIENT_PASSWORDS=x"));
+	expect_setting("sasl.jaas.config", JAAS_PLAIN_MODULE " required \"user_user\"=\"x\";");
+	expect_setting("listener.name.sasl_plaintext.plain.sasl.jaas.config",
+		       JAAS_PLAIN_MODULE " required \"user_user\"=\"x\" \"user_b\"=\"y\";");
+	accept_variables(LIST(listeners, user, password, "KAFKA_CFG_SASL_ENABLED_MECHANISMS=SCRAM-SHA-256",
+			      "KAFKA_CFG_SASL_MECHANISM_INTER_BROKER_PROTOCOL=SCRAM-SHA-256"));
+	expect_setting("initial.scram.users", "SCRAM-SHA-256=[name=\"b\",password=\"y\"]");
+	accept_variables(LIST(listeners, user));
+	expect_skipped("KAFKA_INTER_BROKER_USER");
+}
+
 Test(kafka_variables, jaas_file)
 {
 	static const char *const bad_files[] = {
@@ -230,7 +379,7 @@ Test(kafka_variables, topics)
 	refuse_variables(LIST("KAFKA_CREATE_TOPICS=a:1:1:compact:more"), "is not NAME");
 	refuse_variables(LIST("KAFKA_CREATE_TOPICS=a:4294967297:1"), "is not NAME");
 	refuse_variables(LIST("KAFKA_CREATE_TOPICS=a b:1:1"), "invalid name");
-	refuse_variables(LIST("KAFKA_CREATE_TOPICS=a:1:3"), "several replicas");
+	refuse_variables(LIST("KAFKA_CREATE_TOPICS=a:1:65537"), "too many replicas");
 	refuse_variables(LIST("KAFKA_CREATE_TOPICS=a:1:1:keep"), "cleanup policy");
 }
 

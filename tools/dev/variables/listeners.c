@@ -72,7 +72,7 @@ static void translate_addresses(struct translation *t)
 
 	if (advertised) {
 		translation_set(t, "advertised.listeners", translation_take(t, "advertised.listeners"));
-	} else if (listeners && !translation_find(t, "advertised.host.name")) {
+	} else if ((listeners || t->is_bitnami) && !translation_find(t, "advertised.host.name")) {
 		translation_set(t, "advertised.listeners", "");
 	} else {
 		const char *host = take_or(t, "advertised.host.name", "localhost");
@@ -81,7 +81,29 @@ static void translate_addresses(struct translation *t)
 			     translation_format("PLAINTEXT://%s:%s", host, take_or(t, "advertised.port", port)));
 	}
 	translation_set(t, PROTOCOL_MAP, take_or(t, PROTOCOL_MAP, conf_def(STR(PROTOCOL_MAP))->def));
-	translation_set(t, "controller.listener.names", translation_take(t, "controller.listener.names"));
+}
+
+/* Debezium's image has a default for the name. The voters tell which listener is meant. */
+static void translate_controller_listener(struct translation *t)
+{
+	const char *names = translation_take(t, "controller.listener.names");
+	struct str found = t->controller_listener;
+
+	if (names)
+		translation_set(t, "controller.listener.names", names);
+	else if (found.len > 0)
+		set_and_free(t, "controller.listener.names", mem_strdup(found.p, (size_t)found.len));
+}
+
+static bool fail_with_bad_listeners(struct translation *t, const struct properties *settings, const char *why)
+{
+	const struct property *listeners = properties_find(settings, "listeners");
+	bool has_controller = listeners && strstr(listeners->value, "CONTROLLER://");
+
+	if (has_controller && !properties_find(settings, "controller.listener.names"))
+		return translation_fail(t, "the listeners are not valid without KAFKA_CONTROLLER_LISTENER_NAMES. "
+					   "Set it to CONTROLLER.");
+	return translation_fail(t, "the listeners are not valid: %s", why);
 }
 
 /* Fills t->listeners. */
@@ -96,7 +118,7 @@ static bool parse_listeners(struct translation *t, const struct properties *sett
 	if (n == OK)
 		n = conf_listeners(t->conf, t->listeners, why);
 	if (n < 0)
-		return translation_fail(t, "the listeners are not valid: %s", why);
+		return fail_with_bad_listeners(t, settings, why);
 	t->listeners_n = n;
 	t->has_tls = t->has_sasl = false;
 	for (int i = 0; i < n; i++) {
@@ -117,17 +139,25 @@ static bool yield_to_own_listeners(struct translation *t)
 	properties_release(&t->result->settings);
 	t->result->settings = (struct properties){ 0 };
 	t->result->has_listeners = false;
-	for (uint32_t i = 0; i < t->variables_n; i++)
-		t->variables[i].is_taken = false;
+	for (size_t i = 0; i < sizeof address_settings / sizeof *address_settings; i++) {
+		struct variable *variable = translation_find(t, address_settings[i]);
+
+		if (variable)
+			variable->is_taken = false;
+	}
 	return parse_listeners(t, t->input->own_listeners);
 }
 
 bool translate_listeners(struct translation *t)
 {
+	/* By default Bitnami's image advertises the container's host name. */
+	t->result->has_listeners = t->is_bitnami;
 	for (size_t i = 0; i < sizeof address_settings / sizeof *address_settings; i++)
 		t->result->has_listeners |= translation_find(t, address_settings[i]) != NULL;
-	if (t->result->has_listeners)
+	if (t->result->has_listeners) {
 		translate_addresses(t);
+		translate_controller_listener(t);
+	}
 	if (!parse_listeners(t, &t->result->settings))
 		return false;
 	if (t->input->own_listeners)
@@ -136,6 +166,22 @@ bool translate_listeners(struct translation *t)
 		return translation_fail(t, "the advertised address refers to a command such as _{HOSTNAME_COMMAND}, "
 					   "and Moldau runs no commands. Write the host and the port.");
 	return true;
+}
+
+/* As in Kafka: by name, else by protocol, which is PLAINTEXT by default. */
+const struct conf_listener *find_inter_broker_listener(const struct translation *t)
+{
+	const struct variable *name = translation_find(t, "inter.broker.listener.name");
+	const struct variable *protocol = translation_find(t, "security.inter.broker.protocol");
+	const char *wanted = protocol ? protocol->value : "PLAINTEXT";
+
+	for (int i = 0; i < t->listeners_n; i++)
+		if (str_is_nocase(t->listeners[i].name, name ? name->value : wanted))
+			return &t->listeners[i];
+	for (int i = 0; !name && i < t->listeners_n; i++)
+		if (str_is_nocase(t->listeners[i].protocol, wanted))
+			return &t->listeners[i];
+	return name ? NULL : &t->listeners[0];
 }
 
 static void append_to_list(struct properties *settings, const char *name, const char *element)

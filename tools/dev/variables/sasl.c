@@ -14,23 +14,29 @@ static const char *const bitnami_jaas_files[] = {
 	"/bitnami/kafka/config/kafka_jaas.conf",
 };
 
+char *jaas_option_path(const char *options)
+{
+	const char *start = strstr(options, JAAS_OPTION);
+
+	if (!start)
+		return NULL;
+	start += strlen(JAAS_OPTION);
+	start += strspn(start, "=\"'");
+	return mem_strdup(start, strcspn(start, " \t\r\n\"'"));
+}
+
 /* The text of the JAAS file into *ret (mem_free), which is NULL if there is none. */
 static bool read_jaas_file(struct translation *t, char **ret)
 {
 	struct variable *options = translation_find(t, "opts");
-	const char *option = options ? strstr(options->value, JAAS_OPTION) : NULL;
+	char *path = options ? jaas_option_path(options->value) : NULL;
 
 	*ret = NULL;
-	if (!option) {
+	if (!path) {
 		for (size_t i = 0; !*ret && i < sizeof bitnami_jaas_files / sizeof *bitnami_jaas_files; i++)
 			*ret = t->input->read_file(t->input->ctx, bitnami_jaas_files[i]);
 		return true;
 	}
-	const char *start = option + strlen(JAAS_OPTION);
-
-	start += strspn(start, "=\"'");
-	char *path = mem_strdup(start, strcspn(start, " \t\r\n\"'"));
-
 	options->is_taken = true;
 	/* Bitnami's image copies the files that are mounted in /bitnami to /opt/bitnami. */
 	if (str_has_prefix(str_of(path), STR(BITNAMI_DIRECTORY)))
@@ -97,13 +103,16 @@ static void append_and_free(struct buf *text, char *part)
 	mem_free(part);
 }
 
-static void add_user(const struct translation *t, struct str user, struct str password, struct buf *plain,
-		     struct buf *scram)
+static void add_plain_user(struct buf *plain, struct str user, struct str password)
+{
+	append_and_free(plain, translation_format(" \"user_%.*s\"=\"%.*s\"", (int)user.len, user.p, (int)password.len,
+						  password.p));
+}
+
+static void add_scram_user(const struct translation *t, struct buf *scram, struct str user, struct str password)
 {
 	static const char *const mechanisms[] = { "SCRAM-SHA-256", "SCRAM-SHA-512" };
 
-	append_and_free(plain, translation_format(" \"user_%.*s\"=\"%.*s\"", (int)user.len, user.p, (int)password.len,
-						  password.p));
 	for (size_t i = 0; i < sizeof mechanisms / sizeof *mechanisms; i++) {
 		if (!is_mechanism_enabled(t, mechanisms[i]))
 			continue;
@@ -120,18 +129,64 @@ static void set_unless_given(struct translation *t, const char *setting, struct 
 		translation_set(t, setting, (const char *)value->p);
 }
 
-static bool add_users(struct translation *t, const char *users, const char *passwords)
+/* Bitnami's variables; each is NULL or for mem_free(). */
+struct bitnami_users {
+	char *clients, *client_passwords;
+	char *broker, *broker_password;
+};
+
+/* The PLAIN user of the brokers exists only on their own listener, where it is often the super user. */
+static void add_inter_broker_user(struct translation *t, const struct bitnami_users *users, bool is_client_too,
+				  const struct buf *clients, struct buf *scram)
 {
-	struct str user = next_word(&users), password = next_word(&passwords);
+	const struct conf_listener *listener = find_inter_broker_listener(t);
+	const struct variable *mechanism = translation_find(t, "sasl.mechanism.inter.broker.protocol");
+	struct str user = str_of(users->broker ? users->broker : "user"), password = str_of(users->broker_password);
+	struct buf plain;
+
+	if (!listener || !str_has_prefix(listener->protocol, STR("SASL_")) || is_client_too)
+		return;
+	if (mechanism && strstr(mechanism->value, "SCRAM")) {
+		add_scram_user(t, scram, user, password);
+		return;
+	}
+	char *setting = listener_setting_name(listener->name, "plain", "sasl.jaas.config");
+
+	buf_init(&plain, SIZE_MAX / 2);
+	buf_put(&plain, clients->p, clients->len);
+	add_plain_user(&plain, user, password);
+	buf_u8(&plain, ';');
+	if (!translation_get(t, "sasl.jaas.config"))
+		set_unless_given(t, setting, &plain);
+	buf_release(&plain);
+	mem_free(setting);
+}
+
+static bool add_users(struct translation *t, const struct bitnami_users *users)
+{
+	const char *passwords = users->client_passwords ? users->client_passwords : "";
+	const char *names = users->clients ? users->clients : "";
+	bool is_broker_a_client = false;
 	struct buf plain, scram;
+
+	if (!users->clients && users->client_passwords)
+		names = "user";
+	struct str user = next_word(&names), password = next_word(&passwords);
 
 	buf_init(&plain, SIZE_MAX / 2);
 	buf_init(&scram, SIZE_MAX / 2);
 	buf_put_str(&plain, STR(JAAS_PLAIN_MODULE " required"));
-	for (; user.len > 0 && password.len > 0; user = next_word(&users), password = next_word(&passwords))
-		add_user(t, user, password, &plain, &scram);
+	for (; user.len > 0 && password.len > 0; user = next_word(&names), password = next_word(&passwords)) {
+		add_plain_user(&plain, user, password);
+		add_scram_user(t, &scram, user, password);
+		is_broker_a_client |= str_is(user, users->broker ? users->broker : "user");
+	}
+	/* Unlike in Bitnami's image, there is no default password. */
+	if (users->broker_password)
+		add_inter_broker_user(t, users, is_broker_a_client, &plain, &scram);
 	buf_u8(&plain, ';');
-	set_unless_given(t, "sasl.jaas.config", &plain);
+	if (users->client_passwords)
+		set_unless_given(t, "sasl.jaas.config", &plain);
 	set_unless_given(t, "initial.scram.users", &scram);
 	buf_release(&plain);
 	buf_release(&scram);
@@ -141,20 +196,31 @@ static bool add_users(struct translation *t, const char *users, const char *pass
 	return true;
 }
 
+static bool take_quotable(struct translation *t, const char *setting, const char *variable, char **ret)
+{
+	if (!translation_take_secret(t, setting, ret))
+		return false;
+	if (*ret && strpbrk(*ret, "\"\\"))
+		return translation_fail(t, "%s cannot contain quotation marks or backslashes", variable);
+	return true;
+}
+
 static bool translate_bitnami_users(struct translation *t)
 {
-	char *users = NULL, *passwords = NULL;
-	bool ok = translation_take_secret(t, "client.users", &users) &&
-		  translation_take_secret(t, "client.passwords", &passwords);
-	const char *user_list = users ? users : "user", *password_list = passwords ? passwords : "";
+	struct bitnami_users users = { 0 };
+	bool ok = take_quotable(t, "client.users", "KAFKA_CLIENT_USERS", &users.clients) &&
+		  take_quotable(t, "client.passwords", "KAFKA_CLIENT_PASSWORDS", &users.client_passwords) &&
+		  take_quotable(t, "inter.broker.password", "KAFKA_INTER_BROKER_PASSWORD", &users.broker_password);
 
-	if (ok && (strpbrk(user_list, "\"\\") || strpbrk(password_list, "\"\\")))
-		ok = translation_fail(t, "KAFKA_CLIENT_USERS and KAFKA_CLIENT_PASSWORDS cannot contain quotation marks "
-					 "or backslashes");
-	if (ok && (users || passwords))
-		ok = add_users(t, user_list, password_list);
-	mem_free(users);
-	mem_free(passwords);
+	if (users.broker_password && !users.broker_password[0])
+		ok = translation_fail(t, "the file of KAFKA_INTER_BROKER_PASSWORD_FILE is empty");
+	if (ok && users.broker_password)
+		ok = take_quotable(t, "inter.broker.user", "KAFKA_INTER_BROKER_USER", &users.broker);
+	ok = ok && add_users(t, &users);
+	mem_free(users.clients);
+	mem_free(users.client_passwords);
+	mem_free(users.broker);
+	mem_free(users.broker_password);
 	return ok;
 }
 

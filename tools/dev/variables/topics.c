@@ -29,8 +29,9 @@ static const char *parse_topic(struct str entry, struct initial_topic *ret)
 		return "is not NAME:PARTITIONS:REPLICAS or NAME:PARTITIONS:REPLICAS:POLICY, such as orders:3:1";
 	if (!topic_name_ok(ret->name))
 		return "has an invalid name. A name has up to 249 letters, digits, periods, underscores and hyphens.";
-	if (replicas > 1)
-		return "asks for several replicas, but there is one broker. Set the third field to 1.";
+	if (replicas > INT16_MAX)
+		return "asks for too many replicas";
+	ret->replicas = (int16_t)replicas;
 	if (conf_check_value(conf_topic_def(STR("cleanup.policy")), ret->cleanup_policy, unused) != OK)
 		return "has a cleanup policy other than compact or delete";
 	return NULL;

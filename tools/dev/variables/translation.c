@@ -90,8 +90,9 @@ static bool parse_variable(const char *entry, struct variable *ret)
 	size_t len = strspn(entry, NAME_CHARACTERS);
 	struct str rest = { entry, (int32_t)(len < NAME_BYTES_MAX ? len : NAME_BYTES_MAX) }, name = rest;
 	bool is_bitnami = str_skip_prefix(&rest, "KAFKA_CFG_");
+	bool needs_no_prefix = str_is(name, "CLUSTER_ID") || str_is(name, "ZOOKEEPER_CONNECT");	/* Debezium's */
 
-	if (!is_bitnami && !str_skip_prefix(&rest, "KAFKA_") && !str_is(name, "CLUSTER_ID"))
+	if (!is_bitnami && !str_skip_prefix(&rest, "KAFKA_") && !needs_no_prefix)
 		return false;
 	/* VARIABLES-2. A slip in a Compose file's list, such as "NAME: secret", puts the value into the name. */
 	bool is_malformed = entry[name.len] != '=';
@@ -137,6 +138,7 @@ static bool overrides(const struct variable *variable, const struct variable *ot
 bool translation_open(struct translation *t)
 {
 	t->conf = conf_open();
+	t->is_bitnami = translation_environment(t, "ALLOW_PLAINTEXT_LISTENER") != NULL;
 	for (const char *const *entry = t->input->environment; *entry; entry++) {
 		struct variable variable;
 
@@ -174,6 +176,22 @@ struct variable *translation_find(const struct translation *t, const char *setti
 		if (strcmp(t->variables[i].setting, setting) == 0)
 			return &t->variables[i];
 	return NULL;
+}
+
+const char *translation_environment(const struct translation *t, const char *name)
+{
+	for (const char *const *entry = t->input->environment; *entry; entry++) {
+		struct str value = str_of(*entry);
+
+		if (str_skip_prefix(&value, name) && str_skip_prefix(&value, "=") && value.len > 0)
+			return value.p;
+	}
+	return NULL;
+}
+
+bool translation_is_local(const struct translation *t, const char *host)
+{
+	return membership_host_is_loopback(str_of(host)) || t->input->is_local(t->input->ctx, host);
 }
 
 const char *translation_take(struct translation *t, const char *setting)

@@ -21,7 +21,8 @@ struct translation {
 	struct kafka_variables *result;
 	struct variable *variables;	/* sorted by name */
 	uint32_t variables_n;
-	bool is_bitnami;		/* some variable is */
+	bool is_bitnami;		/* some variable is, or only Bitnami's image knows it */
+	struct str controller_listener;	/* the listener at the port that the voters name; empty: none */
 	struct conf *conf;		/* holds the text of the listeners */
 	struct conf_listener listeners[CONF_LISTENERS_MAX];
 	int listeners_n;
@@ -33,6 +34,9 @@ bool translation_open(struct translation *t);
 void translation_close(struct translation *t);
 /* NULL: no variable names this setting. */
 struct variable *translation_find(const struct translation *t, const char *setting);
+/* The value of any variable of the environment. NULL: it is not set, or empty. */
+const char *translation_environment(const struct translation *t, const char *name);
+bool translation_is_local(const struct translation *t, const char *host);
 /* Marks the variable as taken, and returns its value. NULL: there is none. */
 const char *translation_take(struct translation *t, const char *setting);
 /* A setting of the result. NULL: it is not set. */
@@ -45,12 +49,24 @@ bool translation_fail(struct translation *t, const char *format, ...) __attribut
 char *translation_format(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* The steps, in their order. Each returns false after translation_fail(). */
+bool translate_membership(struct translation *t);
 bool translate_listeners(struct translation *t);
 bool translate_settings(struct translation *t);
 bool translate_tls(struct translation *t);
 bool translate_sasl(struct translation *t);
 bool translate_topics(struct translation *t);
+bool check_membership(struct translation *t);
 
+/* membership.c. False: the list is full, the id is in it already, or an argument is invalid. */
+bool membership_add_node(struct membership *m, int64_t id, struct str host, int port);
+/* zookeeper.c */
+bool is_zookeeper_service(const struct translation *t);
+bool translate_zookeeper_server(struct translation *t);
+/* sasl.c: the path of -Djava.security.auth.login.config among Java's options (mem_free). NULL: there is none. */
+char *jaas_option_path(const char *options);
+
+/* listeners.c: the one that the variables choose. NULL: they name a listener that does not exist. */
+const struct conf_listener *find_inter_broker_listener(const struct translation *t);
 /* listeners.c: the name of the setting listener.name.LISTENER.[MECHANISM.]NAME (mem_free). mechanism may be NULL. */
 char *listener_setting_name(struct str listener, const char *mechanism, const char *name);
 /* listeners.c: the same for a variable's listener.name.* setting. NULL: the broker has no such listener. */

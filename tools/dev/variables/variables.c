@@ -1,13 +1,12 @@
 /* variables.c - the steps of the translation, and the variables that are simply settings. See variables.h. */
 #include "variables.h"
 
+#include "base/conf_rules.h"
 #include "base/mem.h"
 #include "base/strings.h"
 #include "translation.h"
 
-/* In these lists, an entry that ends in a period stands for all settings that begin with it. */
-
-/* The launcher chooses these, or another step has dealt with them. */
+/* The launcher chooses these, or another step has dealt with them. A final period stands for any continuation. */
 static const char *const reserved_settings[] = {
 	"listeners",
 	"advertised.listeners",
@@ -29,27 +28,6 @@ static const char *const reserved_settings[] = {
 	NULL,
 };
 
-/* A Java class in one of these decides who may do what. */
-static const char *const security_plugins[] = {
-	"ssl.",
-	"sasl.",
-	"security.providers",
-	"principal.builder.class",
-	"create.topic.policy.class.name",
-	"alter.config.policy.class.name",
-	NULL,
-};
-
-static const char *const unsupported_security[] = {
-	"delegation.token.master.key",
-	"delegation.token.secret.key",
-	"authorizer.",
-	NULL,
-};
-
-static const char *const tls_settings[] = { "ssl.", "tls.", NULL };
-static const char *const sasl_settings[] = { "sasl.", NULL };
-
 static bool is_listed(const char *const *list, struct str setting)
 {
 	for (; *list; list++) {
@@ -59,29 +37,6 @@ static bool is_listed(const char *const *list, struct str setting)
 			return true;
 	}
 	return false;
-}
-
-/* Containers that were meant as one cluster would each become a cluster, and clients would see different records. */
-static bool check_single_node(struct translation *t)
-{
-	const struct variable *roles = translation_find(t, "process.roles");
-	const struct variable *voters = translation_find(t, "controller.quorum.voters");
-	struct str voter;
-	int voters_n = 0;
-
-	if (roles && !strstr(roles->value, "broker"))
-		return translation_fail(t, "%s describes a controller without a broker. Remove this container: "
-					   "Moldau's broker brings its own controller.",
-					roles->name);
-	if (!voters)
-		voters = translation_find(t, "controller.quorum.bootstrap.servers");
-	for (int32_t at = 0; voters && conf_list_next(str_of(voters->value), &at, &voter);)
-		voters_n++;
-	if (voters_n > 1)
-		return translation_fail(t, "%s names several nodes, but each container is a cluster of its own. Keep "
-					   "one broker, and remove this variable.",
-					voters->name);
-	return true;
 }
 
 static bool translate_node_id(struct translation *t)
@@ -113,6 +68,7 @@ static void translate_cluster_id(struct translation *t)
 		return;
 	variable->is_taken = true;
 	uuid_text(&id, t->result->cluster_id);
+	t->result->is_cluster_id_altered = !str_is(conf_trim(str_of(variable->value)), t->result->cluster_id);
 }
 
 /* The launcher looks for a volume there. As in Kafka, log.dirs overrides log.dir. */
@@ -140,16 +96,23 @@ static char *unescape_value(const char *value)
 	return copy;
 }
 
-/* VARIABLES-2. conf_set() quotes a bad value, so its message is used only from the setting's name on. */
-static bool fail_with_bad_value(struct translation *t, const struct variable *variable, const char *why)
+/* The setting without listener.name.LISTENER. before it. */
+static struct str plain_setting(const struct variable *variable)
 {
-	const char *reason = "";
+	struct str name = conf_listener_setting(str_of(variable->setting));
 
-	for (const char *p = strstr(why, " for configuration "); p; p = strstr(p + 1, " for configuration "))
-		reason = p;
-	if (strlen(why) == CONF_ERR_BYTES - 1)
-		reason = "";
-	return translation_fail(t, "%s has an invalid value%s", variable->name, reason);
+	return name.len > 0 ? name : str_of(variable->setting);
+}
+
+/* VARIABLES-2. The message of conf_set() would quote the value. */
+static bool fail_with_bad_value(struct translation *t, const struct variable *variable, const char *value)
+{
+	const struct conf_def *def = conf_def(plain_setting(variable));
+	char reason[CONF_ERR_BYTES];
+
+	if (def && !conf_value_is_valid(def, str_of(value), reason))
+		return translation_fail(t, "%s has an invalid value: %s", variable->name, reason);
+	return translation_fail(t, "%s has an invalid value: It is too long", variable->name);
 }
 
 static bool apply_setting(struct translation *t, struct variable *variable, const char *value)
@@ -166,15 +129,7 @@ static bool apply_setting(struct translation *t, struct variable *variable, cons
 	translation_set(t, setting, value);
 	variable->is_taken = true;
 	mem_free(setting);
-	return is_valid || fail_with_bad_value(t, variable, why);
-}
-
-/* The setting without listener.name.LISTENER. before it. */
-static struct str plain_setting(const struct variable *variable)
-{
-	struct str name = conf_listener_setting(str_of(variable->setting));
-
-	return name.len > 0 ? name : str_of(variable->setting);
+	return is_valid || fail_with_bad_value(t, variable, value);
 }
 
 static bool translate_setting(struct translation *t, struct variable *variable)
@@ -185,7 +140,7 @@ static bool translate_setting(struct translation *t, struct variable *variable)
 
 	if (class == CONF_CLASS_WORKS)
 		ok = apply_setting(t, variable, value);
-	else if (class == CONF_CLASS_PLUGIN && is_listed(security_plugins, plain_setting(variable)))
+	else if (class == CONF_CLASS_PLUGIN && conf_security_of(plain_setting(variable)) != CONF_SECURITY_NONE)
 		ok = translation_fail(t, "%s names a Java class that controls access, and Moldau cannot load Java "
 					 "classes. Remove the variable if you can do without that class.",
 				      variable->name);
@@ -206,27 +161,39 @@ bool translate_settings(struct translation *t)
 	return true;
 }
 
+/* The name of a listener may contain periods, so an unknown setting of a listener may begin after any of them. */
+static enum conf_security find_security(const struct variable *variable)
+{
+	struct str rest = plain_setting(variable);
+
+	/* Bitnami's KAFKA_TLS_ variables are no settings. */
+	if (str_has_prefix(rest, STR("tls.")))
+		return CONF_SECURITY_TLS;
+	if (!str_skip_prefix(&rest, "listener.name."))
+		return conf_security_of(rest);
+	enum conf_security found = CONF_SECURITY_NONE;
+
+	for (str_next_field(&rest, '.'); rest.len > 0; str_next_field(&rest, '.'))
+		if (conf_security_of(rest) != CONF_SECURITY_NONE)
+			found = conf_security_of(rest);
+	return found;
+}
+
 /* VARIABLES-1. Whether a variable that no step has taken may be meant to restrict access. */
 static bool is_lost_security_setting(const struct translation *t, const struct variable *variable)
 {
-	struct str setting = str_of(variable->setting);
+	enum conf_security security = find_security(variable);
 	char why[CONF_ERR_BYTES];
 
-	if (is_listed(unsupported_security, setting))
+	if (security == CONF_SECURITY_ALWAYS)
 		return true;
-	if (str_has_prefix(setting, STR("listener.name.")) && conf_listener_setting(setting).len <= 0) {
-		if (t->has_tls && strstr(variable->setting, ".ssl."))
-			return true;
-		return t->has_sasl && strstr(variable->setting, ".sasl.");
-	}
-	/* The clients' setting is often copied to the broker, where Kafka ignores it too. */
-	if (str_is(setting, "sasl.mechanism"))
+	bool is_unknown_for_listener = str_has_prefix(plain_setting(variable), STR("listener.name."));
+
+	if (!is_unknown_for_listener && conf_classify(str_of(variable->setting), STR(""), why) != CONF_CLASS_UNKNOWN)
 		return false;
-	if (conf_classify(setting, STR(""), why) != CONF_CLASS_UNKNOWN)
-		return false;
-	if (t->has_tls && is_listed(tls_settings, setting))
-		return true;
-	return t->has_sasl && is_listed(sasl_settings, setting);
+	if (security == CONF_SECURITY_TLS)
+		return t->has_tls;
+	return security == CONF_SECURITY_SASL && t->has_sasl;
 }
 
 static bool list_skipped(struct translation *t)
@@ -238,7 +205,7 @@ static bool list_skipped(struct translation *t)
 
 		if (variable->is_taken)
 			continue;
-		if (is_lost_security_setting(t, variable))
+		if (t->result->membership.has_broker && is_lost_security_setting(t, variable))
 			return translation_fail(t, "%s is a security setting that Moldau does not support. Correct its "
 						   "name, or remove it if you can do without it.",
 						variable->name);
@@ -249,21 +216,28 @@ static bool list_skipped(struct translation *t)
 	return true;
 }
 
+static bool translate_broker(struct translation *t)
+{
+	if (!translate_listeners(t) || !translate_settings(t) || !translate_tls(t) || !translate_sasl(t))
+		return false;
+	t->result->is_secured = t->has_tls || t->has_sasl || translation_get(t, "authorizer.class.name");
+	return translate_topics(t);
+}
+
 bool kafka_variables_read(const struct kafka_variables_input *input, struct kafka_variables *ret)
 {
 	struct translation t = { .input = input, .result = ret };
 
-	*ret = (struct kafka_variables){ .node_id = -1 };
+	*ret = (struct kafka_variables){ .node_id = -1, .membership = { .self = -1, .has_broker = true } };
 	buf_init(&ret->skipped, SIZE_MAX / 2);
-	bool ok = translation_open(&t) && check_single_node(&t) &&
-		  translate_listeners(&t) && translate_node_id(&t) && translate_settings(&t) && translate_tls(&t) &&
-		  translate_sasl(&t) && translate_topics(&t);
+	bool ok = translation_open(&t) && translate_node_id(&t) && translate_membership(&t);
 
+	if (ok && ret->membership.has_broker)
+		ok = translate_broker(&t);
 	if (ok) {
 		translate_cluster_id(&t);
 		translate_log_dirs(&t);
-		ret->is_secured = t.has_tls || t.has_sasl || translation_get(&t, "authorizer.class.name");
-		ok = list_skipped(&t);
+		ok = check_membership(&t) && list_skipped(&t);
 	}
 	translation_close(&t);
 	return ok;
@@ -272,6 +246,8 @@ bool kafka_variables_read(const struct kafka_variables_input *input, struct kafk
 void kafka_variables_release(struct kafka_variables *variables)
 {
 	properties_release(&variables->settings);
+	mem_free(variables->membership.secret);
+	mem_free(variables->membership.zookeeper.jaas_file);
 	mem_free(variables->topics);
 	buf_release(&variables->skipped);
 }

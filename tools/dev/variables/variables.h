@@ -1,5 +1,5 @@
 /*
- * variables.h - translates the environment variables of Kafka's container images into the settings of one broker.
+ * variables.h - translates the environment variables of Kafka's container images into the settings of one container.
  *
  * It follows the images of Apache Kafka, Confluent, Bitnami and wurstmeister. It makes no system calls: files are read
  * through the input's callbacks.
@@ -9,6 +9,8 @@
  *               in Kafka either is skipped, such as one for a listener that does not exist.
  *   VARIABLES-2 the error and the list of skipped variables contain no password, key or JAAS option.
  *   VARIABLES-3 the variables that Kubernetes and Docker inject for other services change nothing.
+ *   VARIABLES-4 membership.needs_secret is set unless a client of the quorum could gain no more than it has through a
+ *               listener without TLS, login and ACLs.
  */
 #ifndef TOOLS_DEV_VARIABLES_VARIABLES_H
 #define TOOLS_DEV_VARIABLES_VARIABLES_H
@@ -16,6 +18,7 @@
 #include "base/buf.h"
 #include "base/conf.h"
 #include "base/properties.h"
+#include "membership.h"
 
 #define KAFKA_VARIABLES_MAX 1000
 #define INITIAL_TOPICS_MAX 1000
@@ -26,12 +29,17 @@ struct kafka_variables_input {
 	const struct properties *own_listeners;
 	/* Returns a file's text (mem_free), or NULL if it cannot be read. */
 	char *(*read_file)(void *ctx, const char *path);
+	/* Whether a name resolves to an address of this container. */
+	bool (*is_local)(void *ctx, const char *host);
 	void *ctx;
+	const char *host_name;
+	bool may_be_zookeeper;			/* without any variable that says so */
 };
 
 struct initial_topic {
 	struct str name;
 	int32_t partitions;			/* -1: the broker's default */
+	int16_t replicas;
 	struct str cleanup_policy;		/* empty: the broker's default */
 };
 
@@ -41,6 +49,8 @@ struct kafka_variables {
 	bool is_secured;			/* the variables ask for TLS, SASL or ACLs */
 	int32_t node_id;			/* -1: not given */
 	char cluster_id[UUID_TEXT + 1];		/* "": not given */
+	bool is_cluster_id_altered;		/* its last character had bits that a UUID lacks */
+	struct membership membership;
 	const char *log_dirs;			/* in the environment; NULL: not given */
 	struct initial_topic *topics;		/* their strings point into the environment */
 	uint32_t topics_n;

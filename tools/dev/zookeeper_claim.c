@@ -1,0 +1,215 @@
+/* zookeeper_claim.c - see zookeeper_claim.h. */
+#include "zookeeper_claim.h"
+
+#include <pthread.h>
+#include <signal.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/be.h"
+#include "base/mem.h"
+#include "base/minmax.h"
+#include "base/strings.h"
+#include "dev_probe.h"
+#include "wire/zk_gen.h"
+
+#define SESSION_TIMEOUT_MS 4000		/* ZooKeeper's default minimum */
+#define SESSION_TIMEOUT_MS_MAX 60000
+#define RESPONSE_TIMEOUT_S 3
+#define RENEWAL_MS 1000
+#define RECONNECT_MS 3000
+#define RETRY_MS 250
+#define MESSAGE_BYTES_MAX 4096
+#define VALUE_BYTES 1024
+#define REPLY_HEADER_BYTES 16
+#define ALL_PERMISSIONS 31
+
+enum { OP_CREATE = 1, OP_GET_DATA = 4 };
+enum { FLAG_EPHEMERAL = 1 };
+enum { ERROR_NO_NODE = -101, ERROR_NODE_EXISTS = -110, ERROR_DISCONNECTED = 1 };
+
+struct response {
+	uint8_t bytes[MESSAGE_BYTES_MAX];
+	uint32_t len;
+};
+
+struct keeper {
+	struct zookeeper_session *session;
+	const char *path, *token;
+	void (*on_taken)(void *ctx);
+	void *ctx;
+};
+
+void zookeeper_disconnect(struct zookeeper_session *session)
+{
+	if (session->fd >= 0)
+		close(session->fd);
+	session->fd = -1;
+}
+
+/* header is NULL for the handshake. A failure closes the connection. */
+static bool exchange(struct zookeeper_session *session, const struct zk_request_header *header,
+		     const struct wire_type *type, const void *request, struct response *ret)
+{
+	struct buf frame;
+
+	buf_init(&frame, SIZE_MAX / 2);
+	buf_be32(&frame, 0);
+	bool ok = !header || wire_encode(&wire_zk_request_header, 0, header, &frame) == OK;
+
+	ok = ok && wire_encode(type, 0, request, &frame) == OK;
+	be32_put(frame.p, (uint32_t)frame.len - 4);
+	ret->len = ok ? dev_probe_exchange(session->fd, frame.p, frame.len, ret->bytes, sizeof ret->bytes) : 0;
+	buf_release(&frame);
+	if (ret->len >= REPLY_HEADER_BYTES && ret->len < sizeof ret->bytes)
+		return true;
+	zookeeper_disconnect(session);
+	return false;
+}
+
+/* Returns ZooKeeper's error code, or ERROR_DISCONNECTED. */
+static int32_t call(struct zookeeper_session *session, int32_t op, const struct wire_type *type, const void *request,
+		    struct response *ret)
+{
+	const struct zk_request_header header = { .xid = ++session->xid, .type = op };
+
+	if (session->fd < 0 || !exchange(session, &header, type, request, ret))
+		return ERROR_DISCONNECTED;
+	return (int32_t)be32_get(ret->bytes + REPLY_HEADER_BYTES - 4);
+}
+
+static bool open_session(struct zookeeper_session *session, const struct membership_node *server)
+{
+	static const uint8_t no_password[16];
+	const struct zk_connect_request request = {
+		.timeout_ms = SESSION_TIMEOUT_MS,
+		.password = { no_password, sizeof no_password },
+	};
+	struct response response;
+
+	session->fd = dev_probe_connect(server->host, server->port, RESPONSE_TIMEOUT_S);
+	if (session->fd < 0 || !exchange(session, NULL, &wire_zk_connect_request, &request, &response))
+		return false;
+	session->timeout_ms = clamp((int32_t)be32_get(response.bytes + 4), SESSION_TIMEOUT_MS, SESSION_TIMEOUT_MS_MAX);
+	session->xid = 0;
+	return true;
+}
+
+bool zookeeper_connect(struct zookeeper_session *session)
+{
+	for (session->node = 0; session->node < session->membership->nodes_n; session->node++)
+		if (open_session(session, &session->membership->nodes[session->node]))
+			return true;
+	return false;
+}
+
+static int32_t create_node(struct zookeeper_session *session, const char *path, const char *value, bool is_ephemeral)
+{
+	struct zk_create_request_acl anybody = { ALL_PERMISSIONS, STR("world"), STR("anyone") };
+	const struct zk_create_request request = {
+		.path = str_of(path),
+		.data = bytes_of_str(str_of(value)),
+		.acl = &anybody,
+		.acl_n = 1,
+		.flags = is_ephemeral ? FLAG_EPHEMERAL : 0,
+	};
+	struct response response;
+
+	return call(session, OP_CREATE, &wire_zk_create_request, &request, &response);
+}
+
+/* A value that is null or too long reads as empty. */
+static int32_t read_node(struct zookeeper_session *session, const char *path, char ret[VALUE_BYTES])
+{
+	const struct zk_path_watch_request request = { .path = str_of(path) };
+	struct response response;
+	int32_t error = call(session, OP_GET_DATA, &wire_zk_path_watch_request, &request, &response);
+
+	ret[0] = 0;
+	if (error != 0 || response.len < REPLY_HEADER_BYTES + 4)
+		return error;
+	uint32_t len = be32_get(response.bytes + REPLY_HEADER_BYTES);
+
+	if (len < VALUE_BYTES && len <= response.len - REPLY_HEADER_BYTES - 4) {
+		memcpy(ret, response.bytes + REPLY_HEADER_BYTES + 4, len);
+		ret[len] = 0;
+	}
+	return 0;
+}
+
+/* It reads first, so that a claim that is renewed writes nothing to ZooKeeper's log. */
+static enum claim_result claim(struct zookeeper_session *session, const char *path, const char *value,
+			       bool is_ephemeral, char ret_holder[VALUE_BYTES])
+{
+	int32_t error = read_node(session, path, ret_holder);
+
+	if (error == ERROR_NO_NODE) {
+		error = create_node(session, path, value, is_ephemeral);
+		if (error == 0)
+			return CLAIM_HELD;
+		if (error == ERROR_NODE_EXISTS)
+			error = read_node(session, path, ret_holder);
+	}
+	if (error == 0)
+		return strcmp(ret_holder, value) == 0 ? CLAIM_HELD : CLAIM_TAKEN;
+	zookeeper_disconnect(session);
+	return error == ERROR_DISCONNECTED || error == ERROR_NO_NODE ? CLAIM_DISCONNECTED : CLAIM_REFUSED;
+}
+
+enum claim_result zookeeper_claim(struct zookeeper_session *session, const char *path, const char *value,
+				  bool is_ephemeral)
+{
+	char holder[VALUE_BYTES];
+
+	return claim(session, path, value, is_ephemeral, holder);
+}
+
+enum claim_result zookeeper_claim_alone(struct zookeeper_session *session, const char *path, const char *token)
+{
+	char holder[VALUE_BYTES];
+
+	for (int32_t waited_ms = 0;; waited_ms += RETRY_MS) {
+		enum claim_result result = claim(session, path, token, true, holder);
+
+		if (result != CLAIM_TAKEN || strcmp(holder, CLAIM_SHARED) == 0 || waited_ms >= 2 * session->timeout_ms)
+			return result;
+		usleep(RETRY_MS * 1000);
+	}
+}
+
+/* The node may belong to an earlier session of this broker and end with that, so it is claimed again each time. */
+static void *keep_claim(void *argument)
+{
+	struct keeper *keeper = argument;
+	struct zookeeper_session *session = keeper->session;
+
+	for (;;) {
+		usleep((session->fd >= 0 ? RENEWAL_MS : RECONNECT_MS) * 1000);
+		if (session->fd < 0 && !zookeeper_connect(session))
+			continue;
+		if (zookeeper_claim_alone(session, keeper->path, keeper->token) == CLAIM_TAKEN)
+			break;
+	}
+	keeper->on_taken(keeper->ctx);
+	mem_free(keeper);
+	return NULL;
+}
+
+void zookeeper_keep_claim(struct zookeeper_session *session, const char *path, const char *token,
+			  void (*on_taken)(void *ctx), void *ctx)
+{
+	struct keeper *keeper = mem_alloc(sizeof *keeper);
+	sigset_t all, before;
+	pthread_t thread;
+
+	*keeper = (struct keeper){ session, path, token, on_taken, ctx };
+	/* The launcher reads signals from a descriptor, which works only if no thread accepts them. */
+	sigfillset(&all);
+	pthread_sigmask(SIG_SETMASK, &all, &before);
+	int err = pthread_create(&thread, NULL, keep_claim, keeper);
+
+	must(err == 0);
+	pthread_detach(thread);
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
+}
