@@ -122,15 +122,37 @@ static int list_users(struct kc *k, const struct cli *c)
 	return CLI_OK;
 }
 
-static int alter_user(struct kc *k, const struct alter_user_scram_credentials_request *q)
+static int send_alteration(struct kc *k, const struct alter_user_scram_credentials_request *q, bool *ret_is_too_much)
 {
 	struct alter_user_scram_credentials_response r;
 	int status = admin_command_call(k, KC_ANY, KAFKA_ALTER_USER_SCRAM_CREDENTIALS, q, &r, "cannot change the user");
 
-	for (int32_t i = 0; status == CLI_OK && i < r.results_n; i++)
-		if (r.results[i].error_code != 0)
+	for (int32_t i = 0; status == CLI_OK && i < r.results_n; i++) {
+		if (ret_is_too_much && r.results[i].error_code == KAFKA_DUPLICATE_RESOURCE)
+			*ret_is_too_much = true;
+		else if (r.results[i].error_code != 0)
 			status = kc_refused("cannot change the user", r.results[i].error_code,
 					    r.results[i].error_message);
+	}
+	return status;
+}
+
+/* Apache Kafka takes only one credential of a user in a request. Moldau changes both at once. */
+static int alter_user(struct kc *k, const struct alter_user_scram_credentials_request *q)
+{
+	bool is_too_much = false;
+	int status = send_alteration(k, q, &is_too_much);
+
+	for (int32_t i = 0; is_too_much && status == CLI_OK && i < q->deletions_n; i++) {
+		const struct alter_user_scram_credentials_request one = { &q->deletions[i], 1, NULL, 0 };
+
+		status = send_alteration(k, &one, NULL);
+	}
+	for (int32_t i = 0; is_too_much && status == CLI_OK && i < q->upsertions_n; i++) {
+		const struct alter_user_scram_credentials_request one = { NULL, 0, &q->upsertions[i], 1 };
+
+		status = send_alteration(k, &one, NULL);
+	}
 	return status;
 }
 
