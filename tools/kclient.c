@@ -221,6 +221,62 @@ int kc_query_broker(struct kc *k, int32_t node, int16_t key, int version_max, co
 	return err == E_CLOSED ? kc_call(k, node, key, version_max, request, response) : err;
 }
 
+struct parallel_state {
+	struct kc *k;
+	const struct kc_parallel_call *call;
+	struct kafka_route route;
+	uint32_t *outstanding;
+};
+
+static void on_parallel_done(void *ctx, const struct kafka_result *result)
+{
+	const struct parallel_state *state = ctx;
+
+	if (result->response)
+		state->call->on_response(state->call->ctx, result->response);
+	if (--*state->outstanding == 0)
+		stop_loop(state->k);
+}
+
+/* Each broker's identity is checked first, which the client does only for one call at a time. */
+static void reach_brokers(struct kc *k, struct parallel_state *states, uint32_t n)
+{
+	for (uint32_t i = 0; i < n; i++) {
+		uint32_t first = 0;
+
+		while (states[first].call->node != states[i].call->node)
+			first++;
+		if (first < i)
+			states[i].route = states[first].route;
+		else if (kc_call(k, states[i].call->node, 0, 0, NULL, NULL) == OK)
+			states[i].route = (struct kafka_route){ KAFKA_ROUTE_BROKER, .node = states[i].call->node };
+	}
+}
+
+void kc_call_parallel(struct kc *k, int16_t key, int version_max, const struct kc_parallel_call *calls, uint32_t n)
+{
+	struct parallel_state *states = mem_alloc((n + 1) * sizeof *states);
+	uint32_t timeout_ms = (uint32_t)k->timeout_ms + k->work_ms, outstanding = 0;
+
+	for (uint32_t i = 0; i < n; i++)
+		states[i] = (struct parallel_state){ .k = k, .call = &calls[i], .outstanding = &outstanding };
+	reach_brokers(k, states, n);
+	for (uint32_t i = 0; i < n; i++) {
+		if (states[i].route.kind != KAFKA_ROUTE_BROKER)
+			continue;
+		outstanding++;
+		kafka_cluster_call(k->cluster, &(struct kafka_call){
+			.route = &states[i].route, .request = { key, (int16_t)version_max, calls[i].request, timeout_ms },
+			.on_done = on_parallel_done, .ctx = &states[i] });
+	}
+	/* A broker that turns out to be another one after all drops the other calls to it without a word. */
+	for (int64_t end_ms = now_ms() + timeout_ms + TELL_MS; outstanding > 0 && !is_ended(k) && now_ms() < end_ms;)
+		run_loop(k, SIGNAL_CHECK_US);
+	if (outstanding > 0)
+		kafka_cluster_cancel(k->cluster);
+	mem_free(states);
+}
+
 bool kc_again(struct kc *k, int err, int16_t code)
 {
 	struct timespec pause = { 0, AGAIN_MS * 1000000 };

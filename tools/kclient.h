@@ -84,6 +84,16 @@ int kc_query(struct kc *k, int16_t key, int version_max, const void *request, vo
 int kc_query_broker(struct kc *k, int32_t node, int16_t key, int version_max, const void *request,
 		    void *response) MUST_CHECK;
 
+struct kc_parallel_call {
+	int32_t node;
+	const void *request;
+	void (*on_response)(void *ctx, const void *response);	/* not called if there is none */
+	void *ctx;
+};
+
+/* Sends all at once, those of one broker in their order, and waits for all. Nothing is repeated or reported. */
+void kc_call_parallel(struct kc *k, int16_t key, int version_max, const struct kc_parallel_call *calls, uint32_t n);
+
 /*
  * After a call that may be made twice, with its result and Kafka's code: whether to make it again, since the broker may
  * be back or a partition led by then. Waits a little; false when --timeout is over.

@@ -43,7 +43,7 @@ bool converter_run(struct converter *converter, struct schema *schema, enum sche
 		   struct bytes in, struct buf *out, char *why);
 
 /*
- * A round trip to the process costs more than a small record, so many can be decoded in one. A record for which that
+ * A round trip to the process costs more than a small record, so many can be converted in one. A record for which that
  * fails is left to converter_run(), which tells why. No other call may come between these two.
  */
 /* Returns false if the batch is full, or the schema is not loaded. */

@@ -188,14 +188,39 @@ struct schema *serde_find_subject(struct serde *serde, const char *subject, int6
 	return definition ? schema_new(definition, id) : NULL;
 }
 
+static void put_frame(const struct schema *schema, struct buf *out)
+{
+	if (schema->id == 0)
+		return;
+	buf_u8(out, 0);
+	buf_be32(out, (uint32_t)schema->id);
+}
+
+static enum schema_operation choose_encoding(const struct schema *schema)
+{
+	return schema->id != 0 ? SCHEMA_ENCODE_FRAMED : SCHEMA_ENCODE;
+}
+
 bool serde_encode(struct serde *serde, struct schema *schema, struct bytes json, struct buf *out, char *why)
 {
-	if (schema->id != 0) {
-		buf_u8(out, 0);
-		buf_be32(out, (uint32_t)schema->id);
-	}
-	return converter_run(&serde->converter, schema, schema->id != 0 ? SCHEMA_ENCODE_FRAMED : SCHEMA_ENCODE, json,
-			     out, why);
+	put_frame(schema, out);
+	return converter_run(&serde->converter, schema, choose_encoding(schema), json, out, why);
+}
+
+bool serde_add_encoding_to_batch(struct serde *serde, const struct schema *schema, struct bytes json)
+{
+	return converter_add_to_batch(&serde->converter, schema, choose_encoding(schema), json);
+}
+
+bool serde_take_encoding(const struct schema *schema, struct bytes *responses, struct buf *out)
+{
+	struct bytes result = converter_take_result(responses);
+
+	if (result.len < 0)
+		return false;
+	put_frame(schema, out);
+	buf_put_str(out, str_of_bytes(result));
+	return true;
 }
 
 /* Protobuf's indexes are zigzag varints that follow their count. */

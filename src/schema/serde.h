@@ -69,6 +69,9 @@ struct schema *serde_find_subject(struct serde *serde, const char *subject, int6
 				  char *why);
 /* Appends the key or value, with the schema's id if it has one. */
 bool serde_encode(struct serde *serde, struct schema *schema, struct bytes json, struct buf *out, char *why);
+/* The same through the converter's batch. If either returns false, serde_encode() does it, or tells why not. */
+bool serde_add_encoding_to_batch(struct serde *serde, const struct schema *schema, struct bytes json);
+bool serde_take_encoding(const struct schema *schema, struct bytes *responses, struct buf *out);
 /*
  * Appends what replaces the envelope's key or value. Without a schema, it has the same schema, message and frame. With
  * one from a file, it keeps a frame of AWS Glue.

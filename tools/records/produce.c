@@ -10,11 +10,11 @@
 #include "base/be.h"
 #include "produce.h"
 #include "base/text_file.h"
+#include "os/clock_os.h"
+#include "sender.h"
 #include "tools/route.h"
 #include "wire/batch.h"
 #include "wire/codec.h"
-#include "wire/kafka_api.h"
-#include "wire/kafka_error.h"
 
 /* options: moldau-produce.1 */
 static const struct cli_option options[] = {
@@ -44,7 +44,7 @@ static const struct cli_option options[] = {
 };
 
 #define BATCH_BYTES (900 << 10)
-#define ID_TRIES 50			/* 5 s */
+#define LINGER_MS 10			/* a pipe is empty for moments, also while its writer is busy */
 #define INPUT_BYTES (1 << 20)		/* room for the longest line */
 #define JSON_INPUT_BYTES (256 << 20)	/* the same with --input json, which copies records of any size */
 
@@ -53,20 +53,13 @@ struct producer {
 	const struct cli *c;		/* of `moldau produce`; NULL with a plan */
 	const struct produce_plan *plan;	/* NULL without one */
 	bool takes_large_records;
-	const char *topic;
-	struct uuid topic_id;
+	struct sender sender;
 	int32_t parts;
-	time_t refreshed;		/* when the leaders were looked up */
-	int64_t id;			/* with acks=all: the broker drops what it has already; -1: it does not */
-	int16_t epoch;
-	int32_t *sequence;		/* of the next record */
 	int32_t turn;			/* where records without a key go */
-	int16_t acks;
-	unsigned codec;
-	struct codec *port;
 	int64_t batch_max;
 	struct batch_builder *b;
-	uint64_t sent, batches, aborted, lines;
+	uint64_t aborted, lines;
+	uint64_t due_ms;		/* what was read is sent then, if the input pauses; 0: all has been sent */
 	struct record_input input;
 	int32_t partition;		/* of --partition; -1: none */
 	bool repartitions;
@@ -97,84 +90,14 @@ static uint32_t murmur2(const uint8_t *p, size_t n)
 	return h ^ h >> 15;
 }
 
-/* With acks=0 no error tells of a new leader, so the leaders are looked up every second. */
-static void refresh_leaders(struct producer *p, struct kafka_route *route)
+/* Ends the partition's batch. */
+static int queue_batch(struct producer *p, int32_t part)
 {
-	int16_t code;
-
-	if (time(NULL) != p->refreshed && route_refresh(p->k, route, &code) == OK)
-		p->refreshed = time(NULL);
-}
-
-/* Again and again while the broker or the partition's leader is away. */
-static int send_batch(struct producer *p, int32_t part, struct bytes batch)
-{
-	struct kafka_route route = route_to_partition(p->topic, part);
-	struct produce_request q;
-	struct produce_response r = { 0 };
-	struct produce_request_topic_produce_data t;
-	struct produce_request_partition_produce_data d;
-	const struct produce_response_partition_produce_response *a = NULL;
-	int16_t code;
-
-	wire_init(&wire_produce_request, &q);
-	memset(&t, 0, sizeof t);
-	memset(&d, 0, sizeof d);
-	q.transactional_id = STR_NULL;
-	q.acks = p->acks;
-	q.timeout_ms = kc_patience_ms(p->k);
-	q.topic_data = &t;
-	q.topic_data_n = 1;
-	t.name = str_of(p->topic);
-	t.partition_data = &d;
-	t.partition_data_n = 1;
-	d.index = part;
-	d.records = batch;
-	if (p->acks == 0)
-		refresh_leaders(p, &route);
-	int err = kc_route(p->k, &route, p->id < 0 && p->acks == -1 ? KC_RETRY_LOOKUP : KC_RETRY, KAFKA_PRODUCE, 9, &q,
-			   p->acks == 0 ? NULL : &r, &code);
-
-	if (err == OK && r.responses_n == 1 && r.responses[0].partition_responses_n == 1) {
-		a = r.responses[0].partition_responses;
-		code = a->error_code;
-	}
-	if (err != OK || (!a && code == 0 && p->acks != 0))
-		return kc_fail(p->k, "cannot produce", err != OK ? err : E_BAD);
-	if (code != 0 && code != KAFKA_DUPLICATE_SEQUENCE_NUMBER)
-		return kc_refused("the records were refused", code, a ? a->error_message : STR_NULL);
-	return CLI_OK;
-}
-
-static int flush(struct producer *p, int32_t part)
-{
-	struct batch_stamp stamp = BATCH_STAMP;
-	struct bytes batch;
-	size_t len;
-	int32_t records = p->b[part].records;
-
-	if (records == 0)
+	if (p->b[part].records == 0)
 		return CLI_OK;
-	stamp.codec = p->codec;
-	if (p->id >= 0) {
-		stamp.producer_id = p->id;
-		stamp.producer_epoch = p->epoch;
-		stamp.base_sequence = p->sequence[part];
-	}
-	int err = batch_builder_finish(&p->b[part], &stamp, codec_port(p->port), &batch.p, &len);
-	if (err != OK)
-		return kc_fail(p->k, "cannot build a batch", err);
-	batch.len = (int32_t)len;
-	int st = send_batch(p, part, batch);
-	if (st != CLI_OK)
-		return st;
-	p->sequence[part] = (int32_t)(((uint32_t)p->sequence[part] + (uint32_t)records) & INT32_MAX);
-	p->sent += (uint64_t)records;
-	p->batches++;
 	if (part == p->turn)
 		p->turn = (p->turn + 1) % p->parts;
-	arena_reset(kc_arena(p->k));
-	return CLI_OK;
+	return sender_add(&p->sender, part, &p->b[part]);
 }
 
 static int flush_all(struct producer *p)
@@ -182,8 +105,9 @@ static int flush_all(struct producer *p)
 	int st = CLI_OK;
 
 	for (int32_t i = 0; st == CLI_OK && i < p->parts; i++)
-		st = flush(p, i);
-	return st;
+		st = queue_batch(p, i);
+	p->due_ms = 0;
+	return st == CLI_OK ? sender_flush(&p->sender) : st;
 }
 
 /* The records before the line are still sent, so that the user can go on from it. */
@@ -226,7 +150,7 @@ static int send_alone(struct producer *p, int32_t part, const struct input_recor
 {
 	batch_builder_release(&p->b[part]);
 	batch_builder_init(&p->b[part], JSON_INPUT_BYTES);
-	int st = add_to_batch(p, part, r) ? flush(p, part) : too_long(p, p->lines);
+	int st = add_to_batch(p, part, r) ? queue_batch(p, part) : too_long(p, p->lines);
 
 	batch_builder_release(&p->b[part]);
 	batch_builder_init(&p->b[part], BATCH_BYTES);
@@ -263,41 +187,17 @@ static int add(struct producer *p, const char *line, size_t len)
 		r.timestamp = (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 	if (add_to_batch(p, part, &r))
 		return CLI_OK;
-	int st = flush(p, part);
+	int st = queue_batch(p, part);
 
 	if (st != CLI_OK || add_to_batch(p, part, &r))
 		return st;
 	return p->takes_large_records ? send_alone(p, part, &r) : too_long(p, p->lines);
 }
 
-/* A number for this producer: what is sent again is then not there twice (KIP-98). A broker that was just started has
- * none yet, and gets none while the quorum is away; it takes records without one, but then nothing is sent again. */
-static int introduce(struct producer *p)
-{
-	struct init_producer_id_request q;
-	struct init_producer_id_response r;
-	int err, tries = 0;
-
-	if (p->acks != -1 || kc_version(p->k, KAFKA_INIT_PRODUCER_ID, 4) < 0)
-		return CLI_OK;
-	wire_init(&wire_init_producer_id_request, &q);
-	q.transactional_id = STR_NULL;
-	do {
-		err = kc_call(p->k, KC_ANY, KAFKA_INIT_PRODUCER_ID, 4, &q, &r);
-	} while (kc_again(p->k, err, err == OK && ++tries < ID_TRIES ? r.error_code : 0));
-	if (err != OK)
-		return kc_fail(p->k, "cannot get a producer id", err);
-	if (r.error_code != 0)
-		return CLI_OK;
-	p->id = r.producer_id;
-	p->epoch = r.producer_epoch;
-	return CLI_OK;
-}
-
 static int find_topic(struct producer *p)
 {
 	struct metadata_response m;
-	int status = route_describe_topic(p->k, p->topic, &m);
+	int status = route_describe_topic(p->k, p->sender.topic, &m);
 
 	if (status != CLI_OK)
 		return status;
@@ -305,11 +205,9 @@ static int find_topic(struct producer *p)
 		return kc_fail(p->k, "cannot find the topic", E_BAD);
 	p->parts = m.topics[0].partitions_n;
 	p->partition = p->c ? (int32_t)cli_number(p->c, "partition", -1, 0, p->parts - 1) : -1;
-	p->sequence = mem_alloc((size_t)p->parts * sizeof *p->sequence);
 	p->b = mem_alloc((size_t)p->parts * sizeof *p->b);
 	for (int32_t i = 0; i < p->parts; i++)
 		batch_builder_init(&p->b[i], BATCH_BYTES);
-	p->refreshed = time(NULL);
 	arena_reset(kc_arena(p->k));
 	return CLI_OK;
 }
@@ -351,6 +249,17 @@ static int add_line(struct producer *p, const char *line, size_t len, bool termi
 	return terminated || len > skip ? add(p, line + skip, len - skip) : CLI_OK;
 }
 
+static void encode_ahead(struct producer *p, const char *from, const char *limit)
+{
+	for (const char *end; (end = memchr(from, '\n', (size_t)(limit - from))) != NULL; from = end + 1) {
+		bool has_return = end > from && end[-1] == '\r';
+
+		if (!record_input_announce(&p->input, (struct str){ from, (int32_t)(end - from) - has_return }))
+			break;
+	}
+	record_input_encode_announced(&p->input);
+}
+
 /* Whole lines of what was read become records; *len: what is left of it, at its begin. Its last `fresh` are new. */
 static int take_lines(struct producer *p, char *in, size_t *len, size_t fresh)
 {
@@ -358,6 +267,8 @@ static int take_lines(struct producer *p, char *in, size_t *len, size_t fresh)
 	int st = CLI_OK;
 
 	while (st == CLI_OK && (end = memchr(end, '\n', (size_t)(in + *len - end))) != NULL) {
+		if (p->lines > 0 && record_input_wants_lines(&p->input))
+			encode_ahead(p, from, in + *len);
 		st = add_line(p, from, (size_t)(end - from), true);
 		from = ++end;
 	}
@@ -367,6 +278,18 @@ static int take_lines(struct producer *p, char *in, size_t *len, size_t fresh)
 	bool is_full = *len >= (p->takes_large_records ? JSON_INPUT_BYTES : INPUT_BYTES);
 
 	return st == CLI_OK && is_full ? too_long(p, p->lines + 1) : st;
+}
+
+static uint64_t now_ms(void)
+{
+	return clock_os()->mono_us(clock_os()) / 1000;
+}
+
+static int linger_ms(const struct producer *p)
+{
+	uint64_t now = now_ms();
+
+	return p->due_ms > now ? (int)(p->due_ms - now) : 0;
 }
 
 static int send_input(struct producer *p)
@@ -379,7 +302,7 @@ static int send_input(struct producer *p)
 	int st = CLI_OK, why = 0;
 
 	while (st == CLI_OK && n != 0) {
-		if (poll(&more, 1, 0) == 0) {	/* who writes to us pauses: nothing is kept back */
+		if (poll(&more, 1, linger_ms(p)) == 0) {	/* who writes to us pauses: nothing is kept back */
 			st = flush_all(p);
 			if (st == CLI_OK && p->plan && p->plan->prompt)
 				(void)!write(STDOUT_FILENO, p->plan->prompt, strlen(p->plan->prompt));
@@ -391,6 +314,7 @@ static int send_input(struct producer *p)
 		n = read(STDIN_FILENO, in + len, cap - len);
 		if (n > 0) {
 			len += (size_t)n;
+			p->due_ms = p->due_ms ? p->due_ms : now_ms() + LINGER_MS;
 			st = take_lines(p, in, &len, (size_t)n);
 		} else if (n < 0 && errno != EINTR && errno != EAGAIN) {
 			why = errno;
@@ -412,16 +336,18 @@ static int send_to_topic(struct producer *p)
 {
 	int st = find_topic(p);
 
-	if (st == CLI_OK)
-		st = introduce(p);
+	if (st != CLI_OK)
+		return st;
+	p->sender.k = p->k;
+	st = sender_open(&p->sender, p->parts);
 	if (st == CLI_OK) {
 		catch_interrupts();
 		st = send_input(p);
 	}
+	sender_close(&p->sender);
 	for (int32_t i = 0; i < p->parts; i++)
 		batch_builder_release(&p->b[i]);
 	mem_free(p->b);
-	mem_free(p->sequence);
 	return st;
 }
 
@@ -437,12 +363,11 @@ static void raise_interrupt(int st)
 int produce_lines(struct kc *k, const struct produce_plan *plan)
 {
 	struct producer p = {
-		.k = k, .plan = plan, .takes_large_records = true, .topic = plan->topic, .id = -1, .acks = plan->acks,
-		.codec = plan->codec, .port = codec_new(&CODEC_LIMITS), .batch_max = plan->batch_records,
+		.k = k, .plan = plan, .takes_large_records = true, .batch_max = plan->batch_records,
+		.sender = { .topic = plan->topic, .acks = plan->acks, .codec = plan->codec },
 	};
 	int st = send_to_topic(&p);
 
-	codec_free(p.port);
 	raise_interrupt(st);
 	return st;
 }
@@ -455,11 +380,11 @@ static int run(struct producer *p)
 		return st;
 	st = send_to_topic(p);
 	if (cli_json(p->c))
-		printf("{\"sent\":%llu,\"batches\":%llu}\n", (unsigned long long)p->sent,
-		       (unsigned long long)p->batches);
+		printf("{\"sent\":%llu,\"batches\":%llu}\n", (unsigned long long)p->sender.sent,
+		       (unsigned long long)p->sender.batches);
 	else
-		fprintf(stderr, "sent %llu record%s in %llu batch%s\n", (unsigned long long)p->sent,
-			p->sent == 1 ? "" : "s", (unsigned long long)p->batches, p->batches == 1 ? "" : "es");
+		fprintf(stderr, "sent %llu record%s in %llu batch%s\n", (unsigned long long)p->sender.sent,
+			p->sender.sent == 1 ? "" : "s", (unsigned long long)p->sender.batches, p->sender.batches == 1 ? "" : "es");
 	record_input_report(&p->input);
 	if (p->aborted > 0)
 		fprintf(stderr, "left out %llu of aborted transactions\n", (unsigned long long)p->aborted);
@@ -489,13 +414,11 @@ int cmd_produce(int argc, char **argv)
 	cli_require_single(&c, "partition");
 	struct producer *p = mem_alloc(sizeof *p);
 	p->c = &c;
-	p->topic = cli_value(&c, "topic", c.args[0]);
+	p->sender.topic = cli_value(&c, "topic", c.args[0]);
 	p->repartitions = cli_has(&c, "repartition");
-	p->acks = (int16_t)(strcmp(acks, "all") == 0 ? -1 : acks[0] - '0');
-	p->codec = (unsigned)id;
+	p->sender.acks = (int16_t)(strcmp(acks, "all") == 0 ? -1 : acks[0] - '0');
+	p->sender.codec = (unsigned)id;
 	p->batch_max = cli_number(&c, "batch", 1000, 1, 1000000);
-	p->id = -1;
-	p->port = codec_new(&CODEC_LIMITS);
 	bool is_valid = record_input_init(&p->input, &c);
 	p->takes_large_records = p->input.is_json;
 	p->k = is_valid ? kc_open(&c) : NULL;
@@ -503,7 +426,6 @@ int cmd_produce(int argc, char **argv)
 	record_input_release(&p->input);
 	if (p->k)
 		kc_close(p->k);
-	codec_free(p->port);
 	mem_free(p);
 	raise_interrupt(st);
 	return st;

@@ -82,6 +82,7 @@ void record_input_report(const struct record_input *input)
 void record_input_release(struct record_input *input)
 {
 	json_decref(input->line);
+	buf_release(&input->ahead);
 	arena_release(&input->arena);
 	for (int part = 0; part < PARTS; part++) {
 		buf_release(&input->encoded[part]);
@@ -255,7 +256,10 @@ static bool encode_part(struct record_input *input, enum record_part part, struc
 	if (field->type != PRIMITIVE_NONE) {
 		if (!primitive_encode(field->type, conf_trim(text), out, why))
 			return fail(input, "the %s is not valid: %s", part_names[part], why);
-	} else if (!serde_encode_instead(field->serde, field->schema, &field->envelope, bytes_of_str(text), out, why)) {
+	} else if (input->is_announcing) {
+		return serde_add_encoding_to_batch(field->serde, field->schema, bytes_of_str(text));
+	} else if (!serde_take_encoding(field->schema, &input->unused, out) &&
+		   !serde_encode_instead(field->serde, field->schema, &field->envelope, bytes_of_str(text), out, why)) {
 		return fail(input, "the %s does not fit its schema: %s", part_names[part], why);
 	}
 	ret->parts[part] = out->len > 0 ? bytes_of_buf(out) : bytes_of_str(STR(""));
@@ -420,4 +424,33 @@ enum input_result record_input_parse(struct record_input *input, struct str line
 	split_line(input, line, ret);
 	return encode_plain_part(input, PART_KEY, ret) && encode_plain_part(input, PART_VALUE, ret) ? INPUT_RECORD :
 												      INPUT_INVALID;
+}
+
+/* A line of JSON input may need the converter for more than encoding. */
+bool record_input_wants_lines(const struct record_input *input)
+{
+	bool has_schema = input->schemas.of[PART_KEY] || input->schemas.of[PART_VALUE];
+
+	return has_schema && !input->is_json && input->unused.len <= 0;
+}
+
+bool record_input_announce(struct record_input *input, struct str line)
+{
+	uint64_t keyless = input->keyless;
+	struct input_record record;
+
+	input->is_announcing = true;
+	enum input_result result = record_input_parse(input, line, &record);
+
+	input->is_announcing = false;
+	input->keyless = keyless;
+	return result != INPUT_INVALID;
+}
+
+void record_input_encode_announced(struct record_input *input)
+{
+	if (input->ahead.max == 0)
+		buf_init(&input->ahead, SCHEMA_PAYLOAD_BYTES_MAX);
+	converter_run_batch(&input->schemas.serde.converter, &input->ahead);
+	input->unused = bytes_of_buf(&input->ahead);
 }

@@ -31,6 +31,9 @@ struct record_input {
 	struct buf encoded[PARTS];
 	uint64_t edited, unchecked;	/* keys and values whose decoded text was encoded instead, or ignored */
 	uint64_t keyless, pending;	/* lines without the separator; records of transactions that were still open */
+	bool is_announcing;		/* within record_input_announce() */
+	struct buf ahead;		/* the converter's responses for the announced lines ... */
+	struct bytes unused;		/* ... and those that are left */
 	struct arena arena;
 	json_t *line;
 	struct str text;		/* of that line */
@@ -46,5 +49,13 @@ void record_input_report(const struct record_input *input);
 void record_input_release(struct record_input *input);
 /* The record points into the line, and is valid until the next call. */
 enum input_result record_input_parse(struct record_input *input, struct str line, struct input_record *ret);
+
+/*
+ * A round trip to moldau-schema costs more than encoding a record, so the lines that follow are encoded together. While
+ * the first of these functions is true, announce them in order until one is refused, and then call the third.
+ */
+bool record_input_wants_lines(const struct record_input *input);
+bool record_input_announce(struct record_input *input, struct str line);
+void record_input_encode_announced(struct record_input *input);
 
 #endif

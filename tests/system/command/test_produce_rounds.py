@@ -1,0 +1,48 @@
+"""`moldau produce` with many batches in flight, and with many records in one call of moldau-schema."""
+import json
+import subprocess
+
+from harness import logins
+from harness.cluster import BUILD
+from harness.timing import scaled
+
+
+def read(cluster, topic, *options):
+    result = cluster.moldau("consume", topic, "-o", "beginning", "-e", "--output", "json", *options)
+    return [json.loads(line) for line in result.stdout.split("\n")[:-1]]
+
+
+def test_each_key_keeps_its_order_while_leaders_are_killed(replicated):
+    cluster, count = replicated(brokers=3), 6000
+    cluster.create_topic("t", 6)
+    command = [f"{BUILD}/moldau", "produce", "t", "-K", ":", "--batch", "7", "--timeout", str(int(scaled(60))),
+               *logins.command_options(cluster.brokers[1].address)]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as producer:
+        for victim in 1, 2, 3:
+            # More than a pipe holds, so the producer is at work when this returns.
+            numbers = range((victim - 1) * count, victim * count)
+            producer.stdin.write("".join(f"k{n % 20}:{n:030}\n" for n in numbers))
+            producer.stdin.flush()
+            cluster.brokers[victim].kill()
+            cluster.brokers[victim].start()
+            cluster.wait_in_sync("t")
+        said = producer.communicate(timeout=scaled(120))[1]
+    assert producer.returncode == 0 and f"sent {3 * count} records" in said, said
+    by_key = {}
+    for record in read(cluster, "t"):
+        by_key.setdefault(record["key"], []).append(int(record["value"]))
+    assert by_key == {f"k{key}": list(range(key, 3 * count, 20)) for key in range(20)}
+
+
+def test_lines_that_are_encoded_together_stay_in_step_up_to_a_wrong_one(replicated, tmp_path):
+    cluster, count = replicated(brokers=1), 30_000
+    cluster.create_topic("t")
+    (tmp_path / "key.avsc").write_text('"long"')
+    (tmp_path / "value.avsc").write_text('"string"')
+    schemas = ["--key-schema", str(tmp_path / "key.avsc"), "--value-schema", str(tmp_path / "value.avsc")]
+    forms = ['{0}:"v{0}"\n', '{0}:"v{0}"\r\n', "{0}:\n", '"v{0}"\n']
+    lines = "".join(forms[n % 4].format(n) for n in range(count)) + '1:2\n3:"after"\n'
+    result = cluster.moldau("produce", "t", "-K", ":", "--tombstones", *schemas, stdin=lines, check=False)
+    assert result.returncode == 1 and f"line {count + 1} was not sent" in result.stderr, result.stderr
+    assert [(r.get("key_decoded"), r.get("value_decoded")) for r in read(cluster, "t", *schemas)] == [
+        (None if n % 4 == 3 else n, None if n % 4 == 2 else f"v{n}") for n in range(count)]

@@ -1,0 +1,276 @@
+/* sender.c - see sender.h. */
+#include "sender.h"
+
+#include <string.h>
+
+#include "base/vector.h"
+#include "tools/route.h"
+#include "wire/codec.h"
+#include "wire/kafka_api.h"
+#include "wire/kafka_error.h"
+
+#define ID_TRIES 50			/* 5 s */
+#define PRODUCE_VERSION 9
+#define QUEUE_BATCHES 5			/* of so many, a broker recognizes a repetition */
+#define ROUND_BYTES (16 << 20)
+#define REQUEST_BYTES (1 << 20)		/* a request takes no further batch beyond this */
+
+struct queued_batch {
+	struct bytes data;		/* owned */
+	int32_t records;
+	bool is_delivered;
+};
+
+struct send_queue {
+	struct queued_batch v[QUEUE_BATCHES];
+	int32_t n;
+	int32_t sequence;		/* of the next record */
+	bool is_known;			/* the leader has a batch of this producer */
+};
+
+struct round_request {
+	struct sender *s;
+	int32_t leader, place;		/* it has the batch at this place of each queue */
+	size_t bytes;
+	struct produce_request message;
+	struct produce_request_topic_produce_data topic;
+	int32_t capacity;
+};
+
+struct round {
+	struct round_request *requests;
+	uint32_t n, capacity;
+};
+
+/* ---- one batch ---- */
+
+/* With acks=0 no error tells of a new leader, so the leaders are looked up every second. */
+static void refresh_leaders(struct sender *s, struct kafka_route *route)
+{
+	int16_t code;
+
+	if (time(NULL) != s->refreshed && route_refresh(s->k, route, &code) == OK)
+		s->refreshed = time(NULL);
+}
+
+/* Again and again while the broker or the partition's leader is away. */
+static int send_batch(struct sender *s, int32_t part, struct bytes batch)
+{
+	struct kafka_route route = route_to_partition(s->topic, part);
+	struct produce_request q;
+	struct produce_response r = { 0 };
+	struct produce_request_topic_produce_data t;
+	struct produce_request_partition_produce_data d;
+	const struct produce_response_partition_produce_response *a = NULL;
+	int16_t code;
+
+	wire_init(&wire_produce_request, &q);
+	memset(&t, 0, sizeof t);
+	memset(&d, 0, sizeof d);
+	q.transactional_id = STR_NULL;
+	q.acks = s->acks;
+	q.timeout_ms = kc_patience_ms(s->k);
+	q.topic_data = &t;
+	q.topic_data_n = 1;
+	t.name = str_of(s->topic);
+	t.partition_data = &d;
+	t.partition_data_n = 1;
+	d.index = part;
+	d.records = batch;
+	if (s->acks == 0)
+		refresh_leaders(s, &route);
+	int err = kc_route(s->k, &route, s->id < 0 && s->acks == -1 ? KC_RETRY_LOOKUP : KC_RETRY, KAFKA_PRODUCE,
+			   PRODUCE_VERSION, &q, s->acks == 0 ? NULL : &r, &code);
+
+	if (err == OK && r.responses_n == 1 && r.responses[0].partition_responses_n == 1) {
+		a = r.responses[0].partition_responses;
+		code = a->error_code;
+	}
+	if (err != OK || (!a && code == 0 && s->acks != 0))
+		return kc_fail(s->k, "cannot produce", err != OK ? err : E_BAD);
+	if (code != 0 && code != KAFKA_DUPLICATE_SEQUENCE_NUMBER)
+		return kc_refused("the records were refused", code, a ? a->error_message : STR_NULL);
+	return CLI_OK;
+}
+
+/* ---- a round ---- */
+
+/*
+ * A batch may follow one whose fate is unknown only if the leader would refuse it out of order. For that it must know
+ * the producer: it takes any sequence number from a new one.
+ */
+static int32_t count_sendable(const struct sender *s, const struct send_queue *queue)
+{
+	/* With acks=0 nothing is waited for. With acks=all and no id, nothing may be sent twice. */
+	if (s->acks == 0 || (s->acks == -1 && s->id < 0))
+		return 0;
+	return s->id >= 0 && queue->is_known ? queue->n : queue->n > 0;
+}
+
+static struct round_request *find_request(struct sender *s, struct round *round, int32_t leader, int32_t place)
+{
+	for (uint32_t i = round->n; i-- > 0 && round->requests[i].place == place;)
+		if (round->requests[i].leader == leader && round->requests[i].bytes < REQUEST_BYTES)
+			return &round->requests[i];
+	vector_push(round->requests, round->n, round->capacity,
+		    (struct round_request){ .s = s, .leader = leader, .place = place });
+	return &round->requests[round->n - 1];
+}
+
+static void plan_round(struct sender *s, struct round *round)
+{
+	for (int32_t place = 0; place < QUEUE_BATCHES; place++)
+		for (int32_t part = 0; part < s->parts; part++) {
+			bool is_sent = place < count_sendable(s, &s->queues[part]);
+			int32_t leader = is_sent ? kc_leader(s->k, s->topic, part) : KC_ANY;
+
+			if (leader == KC_ANY)
+				continue;
+			struct round_request *r = find_request(s, round, leader, place);
+			struct bytes data = s->queues[part].v[place].data;
+
+			vector_push(r->topic.partition_data, r->topic.partition_data_n, r->capacity,
+				    (struct produce_request_partition_produce_data){ .index = part, .records = data });
+			r->bytes += (size_t)data.len;
+		}
+}
+
+static void on_round_response(void *ctx, const void *message)
+{
+	const struct produce_response *response = message;
+	const struct round_request *r = ctx;
+
+	for (int32_t i = 0; response->responses_n == 1 && i < response->responses[0].partition_responses_n; i++) {
+		const struct produce_response_partition_produce_response *a = &response->responses[0].partition_responses[i];
+
+		if (a->error_code == KAFKA_NONE && a->index >= 0 && a->index < r->s->parts)
+			r->s->queues[a->index].v[r->place].is_delivered = true;
+	}
+}
+
+static void send_round(struct sender *s)
+{
+	struct round round = { 0 };
+
+	plan_round(s, &round);
+	struct kc_parallel_call *calls = mem_alloc((round.n + 1) * sizeof *calls);
+
+	for (uint32_t i = 0; i < round.n; i++) {
+		struct round_request *r = &round.requests[i];
+
+		r->topic.name = str_of(s->topic);
+		r->message = (struct produce_request){ .transactional_id = STR_NULL, .acks = s->acks,
+						       .timeout_ms = kc_patience_ms(s->k), .topic_data = &r->topic,
+						       .topic_data_n = 1 };
+		calls[i] = (struct kc_parallel_call){ r->leader, &r->message, on_round_response, r };
+	}
+	kc_call_parallel(s->k, KAFKA_PRODUCE, PRODUCE_VERSION, calls, round.n);
+	mem_free(calls);
+	while (round.n > 0)
+		mem_free(round.requests[--round.n].topic.partition_data);
+	mem_free(round.requests);
+}
+
+/* ---- the queues ---- */
+
+/* After a failure, `status`, it only counts what the round has delivered. */
+static int empty_queue(struct sender *s, int32_t part, int status)
+{
+	struct send_queue *queue = &s->queues[part];
+
+	for (struct queued_batch *batch = queue->v; batch < queue->v + queue->n; batch++) {
+		if (!batch->is_delivered && status == CLI_OK) {
+			status = send_batch(s, part, batch->data);
+			batch->is_delivered = status == CLI_OK;
+			arena_reset(kc_arena(s->k));
+		}
+		if (batch->is_delivered) {
+			s->sent += (uint64_t)batch->records;
+			s->batches++;
+			queue->is_known = true;
+		}
+		mem_free((void *)(uintptr_t)batch->data.p);
+	}
+	queue->n = 0;
+	return status;
+}
+
+int sender_flush(struct sender *s)
+{
+	int status = CLI_OK;
+
+	if (s->queued_bytes == 0)
+		return CLI_OK;
+	send_round(s);
+	for (int32_t part = 0; part < s->parts; part++)
+		status = empty_queue(s, part, status);
+	s->queued_bytes = 0;
+	return status;
+}
+
+int sender_add(struct sender *s, int32_t part, struct batch_builder *builder)
+{
+	struct send_queue *queue = &s->queues[part];
+	struct batch_stamp stamp = BATCH_STAMP;
+	int32_t records = builder->records;
+	const uint8_t *data;
+	size_t len;
+
+	stamp.codec = s->codec;
+	if (s->id >= 0) {
+		stamp.producer_id = s->id;
+		stamp.producer_epoch = s->epoch;
+		stamp.base_sequence = queue->sequence;
+	}
+	int err = batch_builder_finish(builder, &stamp, codec_port(s->port), &data, &len);
+
+	if (err != OK)
+		return kc_fail(s->k, "cannot build a batch", err);
+	data = (const uint8_t *)mem_strdup((const char *)data, len);
+	queue->v[queue->n++] = (struct queued_batch){ .data = { data, (int32_t)len }, .records = records };
+	queue->sequence = (int32_t)(((uint32_t)queue->sequence + (uint32_t)records) & INT32_MAX);
+	s->queued_bytes += len;
+	return queue->n == QUEUE_BATCHES || s->queued_bytes >= ROUND_BYTES ? sender_flush(s) : CLI_OK;
+}
+
+/* A number for this producer: what is sent again is then not there twice (KIP-98). A broker that was just started has
+ * none yet, and gets none while the quorum is away; it takes records without one, but then nothing is sent again. */
+static int introduce(struct sender *s)
+{
+	struct init_producer_id_request q;
+	struct init_producer_id_response r;
+	int err, tries = 0;
+
+	if (s->acks != -1 || kc_version(s->k, KAFKA_INIT_PRODUCER_ID, 4) < 0)
+		return CLI_OK;
+	wire_init(&wire_init_producer_id_request, &q);
+	q.transactional_id = STR_NULL;
+	do {
+		err = kc_call(s->k, KC_ANY, KAFKA_INIT_PRODUCER_ID, 4, &q, &r);
+	} while (kc_again(s->k, err, err == OK && ++tries < ID_TRIES ? r.error_code : 0));
+	if (err != OK)
+		return kc_fail(s->k, "cannot get a producer id", err);
+	if (r.error_code != 0)
+		return CLI_OK;
+	s->id = r.producer_id;
+	s->epoch = r.producer_epoch;
+	return CLI_OK;
+}
+
+int sender_open(struct sender *s, int32_t parts)
+{
+	s->port = codec_new(&CODEC_LIMITS);
+	s->id = -1;
+	s->refreshed = time(NULL);
+	s->parts = parts;
+	s->queues = mem_alloc((size_t)parts * sizeof *s->queues);
+	return introduce(s);
+}
+
+void sender_close(struct sender *s)
+{
+	for (int32_t part = 0; part < s->parts; part++)
+		(void)empty_queue(s, part, CLI_FAILED);
+	mem_free(s->queues);
+	codec_free(s->port);
+}

@@ -1,0 +1,42 @@
+/*
+ * sender.h - sends the record batches of one topic for `moldau produce`.
+ *
+ * One request for each batch would wait for one sync each. So batches are queued, and go out in a round: each leader
+ * gets the batches of all its partitions in one request, and several such requests at once. A round repeats nothing.
+ * What it has not delivered is then sent batch by batch, in order and with retries.
+ */
+#ifndef TOOLS_RECORDS_SENDER_H
+#define TOOLS_RECORDS_SENDER_H
+
+#include <time.h>
+
+#include "tools/kclient.h"
+#include "wire/batch.h"
+
+struct sender {
+	/* Set by the caller. */
+	struct kc *k;
+	const char *topic;
+	int16_t acks;
+	unsigned codec;
+
+	uint64_t sent, batches;		/* records and batches that were acknowledged */
+
+	/* private */
+	struct codec *port;
+	int64_t id;			/* with acks=all: the broker drops what it has already; -1: it does not */
+	int16_t epoch;
+	time_t refreshed;		/* when the leaders were looked up */
+	struct send_queue *queues;	/* by partition */
+	int32_t parts;
+	size_t queued_bytes;
+};
+
+/* These return the exit status, and have printed any error. sender_close() must follow in any case. */
+int sender_open(struct sender *s, int32_t parts);
+/* Empties the builder into the partition's queue, and sends a round if there is no more room. */
+int sender_add(struct sender *s, int32_t part, struct batch_builder *builder);
+int sender_flush(struct sender *s);
+void sender_close(struct sender *s);
+
+#endif
