@@ -43,6 +43,7 @@ include src/os/local.mk
 include src/json/local.mk
 include src/store/local.mk
 include src/schema/local.mk
+include src/registry/local.mk
 include src/lake/local.mk
 include src/channel/remote/local.mk
 include src/channel/decoder/local.mk

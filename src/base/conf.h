@@ -129,6 +129,11 @@ const char *conf_log_dir(const struct conf *c);	/* log.dirs, else log.dir; one f
 /* Tiered storage is switched on, and the settings name a directory, or a bucket and its endpoint. */
 bool conf_has_store(const struct conf *c);
 
+static inline bool conf_has_registry(const struct conf *c)
+{
+	return conf_list_next(str_of(conf_str(c, "schema.registry.listeners")), &(int32_t){ 0 }, &(struct str){ 0 });
+}
+
 #define CONF_LISTENERS_MAX 16
 struct conf_listener {
 	struct str name, host;		/* views into the settings; host may be empty: all addresses */

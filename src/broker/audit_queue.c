@@ -14,11 +14,16 @@ struct audit_ring {
 	char data[RING_BYTES];
 };
 
+int audit_queue_rings(const struct role_env *env)
+{
+	return env->workers + conf_has_registry(env->conf);
+}
+
 /* NULL: the run directory is full. */
 static struct audit_ring *find_ring(struct role_env *env, int worker)
 {
 	struct security *s = env->security;
-	size_t bytes = (size_t)env->workers * sizeof(struct audit_ring);
+	size_t bytes = (size_t)audit_queue_rings(env) * sizeof(struct audit_ring);
 	char path[PATH_BYTES];
 	struct text t = text_open(path, sizeof path);
 	void *memory;
@@ -35,7 +40,7 @@ static struct audit_ring *find_ring(struct role_env *env, int worker)
 
 bool audit_queue_append(struct role_env *env, struct str line, bool important)
 {
-	struct audit_ring *ring = find_ring(env, env->idx);
+	struct audit_ring *ring = find_ring(env, env->proc == PROC_REGISTRY ? env->workers : env->idx);
 
 	if (!ring)
 		return false;

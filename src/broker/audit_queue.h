@@ -12,7 +12,10 @@
 #include "base/buf.h"
 #include "broker/role.h"
 
-/* For a worker; adds a line break. False: there is no room. Lines that are not `important` get only half of it. */
+/* The schema registry has the ring after the workers'. */
+int audit_queue_rings(const struct role_env *env);
+/* For a worker or the registry; adds a line break. False: there is no room, of which lines that are not `important`
+ * get only half. */
 bool audit_queue_append(struct role_env *env, struct str line, bool important);
 /* For the agent: appends a worker's oldest whole lines, at most max_bytes of them, and leaves them in the queue. */
 void audit_queue_peek(struct role_env *env, int worker, size_t max_bytes, struct buf *lines);

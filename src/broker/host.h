@@ -11,6 +11,7 @@
 #include "part/part.h"
 
 #define HOST_METRICS_MAX 4		/* metrics.listeners */
+#define HOST_REGISTRY_MAX 4		/* schema.registry.listeners */
 #define HOST_HELD_MAX 16		/* liveness connections held for the agents */
 
 /* Descriptors that a child inherits or the supervisor holds, by number. */
@@ -20,6 +21,7 @@
 #define FD_METRICS 146			/* + index */
 #define FD_AGENT 150
 #define FD_GROUPS 151
+#define FD_REGISTRY 152			/* + index */
 #define FD_TIER 159
 #define FD_WORKER 160			/* + index */
 #define FD_HOLD (FD_WORKER + PROC_WORKERS_MAX)	/* supervisor's end of the pair, and the agent's */
@@ -37,7 +39,7 @@
 /* In the environment of a supervisor that takes over from the one before it: path of the list. */
 #define HOST_HANDOVER "MOLDAU_HANDOVER"
 
-/* Role of a process that was not told yet which child it is. No name of a role is longer. */
+/* Role of a process that was not told yet which child it is. The roles' names fit in its place. */
 #define HOST_WAITING "waiting"
 
 /* Letters on the pair. */

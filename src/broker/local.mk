@@ -68,7 +68,10 @@ src_broker_libhost_a_SOURCES += %D%/tallies.h %D%/agent/series/meter.c %D%/agent
 	%D%/agent/series/rates.c %D%/agent/series/rates.h %D%/agent/series/sources.c %D%/agent/series/sources.h \
 	%D%/agent/series/table.c %D%/agent/series/table.h %D%/agent/series/time_lag.c %D%/agent/series/time_lag.h
 EXTRA_DIST += proto/series.def
-HOST_LIBS = src/broker/libhost.a src/broker/libmirror.a src/broker/libtier.a $(BACKUP_LIBS) $(TIER_FORMAT_LIBS) src/broker/libfetcher.a
+src_broker_libhost_a_SOURCES += %D%/main_registry.c %D%/main_registry.h %D%/conditional_batch.h %D%/registry/audit.c \
+	%D%/registry/login.c %D%/registry/process.c %D%/registry/reader.c %D%/registry/registry.h \
+	%D%/registry/requests.c %D%/registry/writer.c
+HOST_LIBS = src/broker/libhost.a $(REGISTRY_LIBS) src/broker/libmirror.a src/broker/libtier.a $(BACKUP_LIBS) $(TIER_FORMAT_LIBS) src/broker/libfetcher.a
 # The agent; links part, log, meta, client, ipc, wire, conf.
 noinst_LIBRARIES += src/broker/libagent.a
 src_broker_libagent_a_SOURCES = %D%/agent/agent.c %D%/agent/agent_register.c %D%/agent/agent.h \

@@ -12,6 +12,7 @@
 #include "base/buf.h"
 #include "base/minmax.h"
 #include "broker/host.h"
+#include "broker/main_registry.h"
 #include "broker/main_resolve.h"
 #include "ipc/fetchers.h"
 #include "meta/block.h"
@@ -234,6 +235,8 @@ static int finish(struct host *h, char *err)
 		st = check_quorum(h->conf, err);
 	if (st == OK)
 		st = check_metrics(h->conf, err);
+	if (st == OK)
+		st = registry_listeners(h->conf, (struct registry_listener[HOST_REGISTRY_MAX]){ 0 }, err);
 	if (st < OK)
 		return st;
 	h->n_listeners = conf_listeners(h->conf, h->listeners, err);

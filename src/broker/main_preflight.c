@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "broker/host.h"
+#include "broker/main_registry.h"
 #include "broker/main_security.h"
 #include "os/identity_os.h"
 
@@ -78,6 +79,7 @@ int host_preflight(const struct host *h, host_warning *on_warning, char *err)
 {
 	struct preflight p = { .on_warning = on_warning };
 	const char *certificate = conf_str(h->conf, "quorum.tls.certificate");
+	struct registry_listener registries[HOST_REGISTRY_MAX];
 	char address[600];
 	struct str one;
 
@@ -91,10 +93,17 @@ int host_preflight(const struct host *h, host_warning *on_warning, char *err)
 		snprintf(address, sizeof address, "%.*s", (int)one.len, one.p);
 		preflight_listener(&p, "metrics.listeners", address);
 	}
+	for (int i = 0, n = registry_listeners(h->conf, registries, err); i < n; i++)
+		preflight_listener(&p, "schema.registry.listeners", registries[i].address);
 	preflight_log_output(&p, "log.output", conf_str(h->conf, "log.output"));
 	if (certificate)
 		preflight_tls(&p, "quorum.tls.*", certificate, conf_str(h->conf, "quorum.tls.key"),
 			      conf_str(h->conf, "quorum.tls.key.password"), conf_str(h->conf, "quorum.tls.ca"));
 	snprintf(err, CONF_ERR_BYTES, "%s", p.why);
-	return p.failed ? E_PERM : security_preflight(h->conf, on_warning ? on_warning : host_log_warning, err);
+	if (p.failed)
+		return E_PERM;
+	host_warning *warn = on_warning ? on_warning : host_log_warning;
+	int rc = security_preflight(h->conf, warn, err);
+
+	return rc == OK ? registry_preflight(h->conf, warn, err) : rc;
 }

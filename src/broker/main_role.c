@@ -22,6 +22,7 @@
 #include "broker/agent/readiness.h"
 #include "broker/agent/scrape.h"
 #include "broker/counters.h"
+#include "broker/main_registry.h"
 #include "broker/main_security.h"
 #include "broker/security.h"
 #include "broker/runner/runner.h"
@@ -67,6 +68,7 @@ struct child {
 	struct bell_port bell_port;
 	char name[32];
 	struct tls_os *tls;		/* of its connections to the quorum; NULL: none, or plain ones */
+	struct registry_host *registry;	/* NULL in other roles */
 	struct role_listener listeners[CONF_LISTENERS_MAX];
 	char names[CONF_LISTENERS_MAX][2][64];
 	struct peer_worker peers[PROC_WORKERS_MAX];
@@ -232,6 +234,8 @@ static void open_doors(struct runner *run)
 		net_os_accept(r->loop, FD_TIER, on_peer, r);
 	else if (r->run.env.proc == PROC_MIRROR)
 		net_os_accept(r->loop, FD_MIRROR, on_peer, r);
+	if (r->registry)
+		registry_host_listen(r->registry);
 	if (strcmp(r->run.calls->name, "worker") != 0)
 		return;
 	atomic_fetch_and(bell_word(r->run.env.bells, BELL_LEAVING), ~(UINT64_C(1) << r->run.env.idx));
@@ -470,7 +474,7 @@ static void confine(struct child *r)
 {
 	const char *role = r->run.calls->name;
 	unsigned rights = strcmp(role, "worker") == 0 ? PRIV_ACCEPT : strcmp(role, "storage") == 0 ? 0 :
-			  PRIV_INET | (r->run.calls->peer ? PRIV_ACCEPT : 0);
+			  PRIV_INET | (r->run.calls->peer || r->registry ? PRIV_ACCEPT : 0);
 
 	if (!conf_bool(r->h->conf, "sandbox"))
 		return;
@@ -492,6 +496,8 @@ static bool needs(unsigned proc, int fd)
 		return fd == FD_TIER;
 	if (proc == PROC_MIRROR)
 		return fd == FD_MIRROR;
+	if (proc == PROC_REGISTRY)
+		return fd >= FD_REGISTRY && fd < FD_REGISTRY + HOST_REGISTRY_MAX;
 	if (proc == PROC_GROUPS)
 		return fd == FD_GROUPS;
 	return proc < PROC_WORKERS_MAX &&
@@ -567,6 +573,10 @@ int run_child(struct host *h)
 			close(i);
 		else if (fcntl(i, F_GETFD) >= 0)
 			fcntl(i, F_SETFD, FD_CLOEXEC);
+	if (proc == PROC_REGISTRY && !(r->registry = registry_host_new())) {
+		log_os(r->name, LOG_OS_ERROR, "cannot start a process for moldau-schema", strerror(errno), NULL);
+		return SUPER_FAILED;
+	}
 	crypto_os_skip_cleanup();
 	confine(r);
 	r->loop = loop_os_new();
@@ -594,6 +604,8 @@ int run_child(struct host *h)
 		agent_disk_start(&r->disk_watch, &r->run.env, disk_probe_os_new(h->log_dir));
 	}
 	security_open(&r->run.env, r->loop, r->name, proc == PROC_AGENT ? r->tls : NULL);
+	if (r->registry && !registry_host_open(r->registry, &r->run.env, r->loop))
+		return SUPER_DENIED;
 	r->disk_bytes_timer = (struct loop_timer){ .fire = count_disk_bytes, .user = r };
 	count_disk_bytes(&r->disk_bytes_timer);
 	runner_start(&r->run);

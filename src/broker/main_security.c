@@ -269,6 +269,27 @@ static void on_poll(struct loop_timer *t)
 	load_files(t->user, false);
 }
 
+static void watch_jwks(struct security_host *h, int i)
+{
+	const char *url = h->security.settings.listeners[i].jwks_url;
+
+	if (!url)
+		return;
+	struct watched_jwks *w = &h->jwks[h->jwks_n++];
+
+	jwks_path(h->env->run_dir, url, w->path);
+	w->published = &h->security.listeners[i].jwks;
+}
+
+void security_watch_server_tls(struct role_env *env, const struct listener_security *l, struct net_tls **ret)
+{
+	struct security_host *h = (struct security_host *)env->security;
+
+	h->tls[h->tls_n] = (struct watched_tls){ .listener = l, .server = true, .published = ret };
+	load_tls(env, &h->tls[h->tls_n++], true);
+	env->loop->calls->timer_set(env->loop, &h->poll, POLL_US);
+}
+
 static void watch_listener(struct security_host *h, int i)
 {
 	const struct listener_security *l = &h->security.settings.listeners[i];
@@ -279,12 +300,7 @@ static void watch_listener(struct security_host *h, int i)
 		h->tls[h->tls_n++] = (struct watched_tls){ .listener = l, .server = true, .published = &loaded->tls };
 		loaded->principals = principal_map_compile(str_of(l->mapping_rules), why, sizeof why);
 	}
-	if (l->jwks_url) {
-		struct watched_jwks *w = &h->jwks[h->jwks_n++];
-
-		jwks_path(h->env->run_dir, l->jwks_url, w->path);
-		w->published = &loaded->jwks;
-	}
+	watch_jwks(h, i);
 }
 
 static struct net_tls *open_client_tls(const struct tls_settings *settings, char *why, size_t cap)
@@ -322,6 +338,8 @@ void security_open(struct role_env *env, struct loop_os *loop, const char *role,
 	for (int i = 0; i < s->settings.listeners_n; i++)
 		if (env->proc < PROC_WORKERS_MAX)
 			watch_listener(h, i);
+		else if (env->proc == PROC_REGISTRY)
+			watch_jwks(h, i);
 		else if (env->proc == PROC_AGENT)
 			jwks_keep_downloading(env, loop, &s->settings.listeners[i]);
 	if (inter_broker->tls && env->proc >= PROC_WORKERS_MAX && env->proc != PROC_STORAGE)

@@ -24,6 +24,9 @@ static const struct {
 	[PURPOSE_COMPACTION] = { 1, MIB },
 	[PURPOSE_GROUP_METRICS] = { 8, 100 * MIB },
 	[PURPOSE_MIRROR_STATUS] = { 4, 100 * MIB },
+	[PURPOSE_SCHEMA_READS] = { 1, 32 * MIB },
+	[PURPOSE_SCHEMA_BARRIERS] = { 1, MIB },
+	[PURPOSE_SCHEMA_WRITES] = { 1, MIB },
 };
 
 struct pool_link {

@@ -18,6 +18,9 @@ enum broker_purpose {
 	PURPOSE_COMPACTION,
 	PURPOSE_GROUP_METRICS,
 	PURPOSE_MIRROR_STATUS,
+	PURPOSE_SCHEMA_READS,
+	PURPOSE_SCHEMA_BARRIERS,
+	PURPOSE_SCHEMA_WRITES,
 	/* The fetcher keeps these connections itself, because it judges the links between brokers by them. */
 	PURPOSE_REPLICATION,
 	PURPOSE_PROBE,			/* an isolated broker responds to it too */
@@ -38,6 +41,9 @@ static inline const char *purpose_client_id(enum broker_purpose purpose)
 		[PURPOSE_COMPACTION] = "moldau-compaction",
 		[PURPOSE_GROUP_METRICS] = "moldau-metrics",
 		[PURPOSE_MIRROR_STATUS] = "moldau-metrics",
+		[PURPOSE_SCHEMA_READS] = "moldau-registry",
+		[PURPOSE_SCHEMA_BARRIERS] = "moldau-registry",
+		[PURPOSE_SCHEMA_WRITES] = "moldau-registry",
 		[PURPOSE_REPLICATION] = "moldau-fetcher",
 		[PURPOSE_PROBE] = "moldau-probe",
 	};

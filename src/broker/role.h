@@ -26,6 +26,7 @@ enum { LOG_INFO = 1, LOG_WARN, LOG_ERROR };	/* of role_env.log */
 struct conf;				/* base/conf.h */
 struct image;
 struct store;				/* io/store.h */
+struct registry_ports;			/* broker/registry/registry.h */
 struct security;			/* broker/security.h */
 
 struct role_listener {			/* one entry of `listeners` */
@@ -45,6 +46,7 @@ struct role_env {
 	struct store *store;		/* the tier process */
 	struct store *source_store;	/* the same, for other clusters' backups; NULL: they are in `store` */
 	const struct stack_port *stacks;	/* io/stack.h, for the tier process; NULL: the heap serves */
+	const struct registry_ports *registry;	/* the registry process */
 	struct lock_port *lock;
 	struct clock *clock;
 	struct rng rng;
@@ -94,6 +96,7 @@ int storage_start(struct role_env *env);
 int fetcher_start(struct role_env *env);
 int tier_start(struct role_env *env);
 int mirror_start(struct role_env *env);
+int registry_start(struct role_env *env);
 
 /* Called by the loop when the bell rang or the role was nudged. */
 void worker_wake(struct role_env *env);
@@ -103,6 +106,7 @@ void storage_wake(struct role_env *env);
 void fetcher_wake(struct role_env *env);
 void tier_wake(struct role_env *env);
 void mirror_wake(struct role_env *env);
+void registry_wake(struct role_env *env);
 
 /* Worker: a client connection was accepted by, or handed to, this worker. */
 void worker_adopt(struct role_env *env, int fd, int listener_idx);
@@ -127,5 +131,6 @@ void storage_drain(struct role_env *env);
 void fetcher_drain(struct role_env *env);
 void tier_drain(struct role_env *env);
 void mirror_drain(struct role_env *env);
+void registry_drain(struct role_env *env);
 
 #endif

@@ -33,6 +33,12 @@ enum tally {
 	TALLY_CLEANER_RUN_MS,		/* monotonic: when it last looked for a log to compact; 0: never */
 	TALLY_UNCLEANABLE_LOGS,
 	TALLY_UNCLEANABLE_BYTES,
+	TALLY_REGISTRY_SCHEMAS,		/* this and the following: gauges of the schema registry */
+	TALLY_REGISTRY_VERSIONS,
+	TALLY_REGISTRY_BYTES,
+	TALLY_REGISTRY_SKIPPED,
+	TALLY_REGISTRY_READ_ONLY,
+	TALLY_REGISTRY_RESTARTS,	/* by the supervisor */
 	TALLY_END
 };
 

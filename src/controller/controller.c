@@ -20,6 +20,7 @@
 #include "controller/handover.h"
 #include "controller/partition.h"
 #include "controller/restore.h"
+#include "wire/topic_name.h"
 
 #define STATE_VALUE_MAX 65536
 
@@ -291,9 +292,14 @@ static void limit_handover(struct planner *k, struct meta_part *p, struct meta_p
 
 /* ---- topics ---- */
 
+static bool is_schemas_topic(const struct meta_topic *t)
+{
+	return str_is(str_of(t->name), TOPIC_SCHEMAS) && !mirror_is_read_only(t->mirror);
+}
+
 static int32_t configured_replicas(const struct meta_topic *t, const struct meta_broker *leader)
 {
-	if (str_is(str_of(t->name), "__consumer_offsets"))
+	if (str_is(str_of(t->name), "__consumer_offsets") || is_schemas_topic(t))
 		return leader->details.offsets_replicas;
 	if (str_is(str_of(t->name), "__transaction_state"))
 		return leader->details.transactions_replicas;
@@ -394,7 +400,7 @@ static bool needs_planning(const struct planner *k, const struct meta_part *p, b
 static bool plan_topic(void *ctx, struct meta_topic *t)
 {
 	struct planner *k = ctx;
-	bool grows = meta_topic_internal(str_of(t->name));
+	bool grows = meta_topic_internal(str_of(t->name)) || is_schemas_topic(t);
 	uint32_t changed = k->plan->changed;
 
 	k->waits = false;

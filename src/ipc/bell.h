@@ -25,7 +25,8 @@
 #include "io/bell.h"
 
 #define PROC_WORKERS_MAX 48	/* procs 0 .. 47 */
-#define PROC_GROUPS 48		/* the coordinators; 49 is unused */
+#define PROC_GROUPS 48		/* the coordinators */
+#define PROC_REGISTRY 49	/* only where schema.registry.listeners is set */
 #define PROC_SECOND_FETCHER 50	/* 50 .. 55: the fetchers after PROC_FETCHER */
 #define PROC_FETCHERS_MAX 7
 #define PROC_AGENT 56

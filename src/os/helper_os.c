@@ -3,8 +3,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <spawn.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/time.h>
@@ -14,6 +16,9 @@
 #include "base/minmax.h"
 #include "base/poison.h"
 #include "os/priv_os.h"
+#include "os/proc_os.h"
+
+#define HELPER_LAUNCHED (-1)		/* in place of a pid, which only the launcher knows */
 
 /* In a process group of its own, so that Ctrl-C is up to the parent. */
 static int spawn_on_stream(const char *program, int stream, int *ret_pid)
@@ -41,7 +46,7 @@ static int spawn_on_stream(const char *program, int stream, int *ret_pid)
 	return error;
 }
 
-bool helper_os_start(const char *program, int timeout_s, struct helper_process *ret)
+static bool start_directly(const char *program, int timeout_s, struct helper_process *ret)
 {
 	const struct timeval timeout = { .tv_sec = timeout_s };
 	int pair[2], pid = 0;
@@ -58,7 +63,7 @@ bool helper_os_start(const char *program, int timeout_s, struct helper_process *
 		errno = error;
 		return false;
 	}
-	*ret = (struct helper_process){ pid, pair[0] };
+	*ret = (struct helper_process){ .pid = pid, .fd = pair[0] };
 	return true;
 }
 
@@ -80,7 +85,7 @@ static enum helper_end classify_signal(int number)
 	}
 }
 
-enum helper_end helper_os_stop(struct helper_process *process)
+static enum helper_end stop_directly(struct helper_process *process)
 {
 	int status = 0;
 
@@ -92,6 +97,103 @@ enum helper_end helper_os_stop(struct helper_process *process)
 	close(process->fd);
 	*process = (struct helper_process){ 0 };
 	return WIFSIGNALED(status) ? classify_signal(WTERMSIG(status)) : HELPER_STOPPED;
+}
+
+/* ---- through a launcher: a letter asks, and a letter with a number responds ---- */
+
+enum { LAUNCHER_START = 'S', LAUNCHER_STOP = 'K' };
+
+static bool take_letter(int fd, char *ret_letter, int *ret_fd)
+{
+	while (poll(&(struct pollfd){ .fd = fd, .events = POLLIN }, 1, -1) < 0 && errno == EINTR)
+		continue;
+	return proc_take(fd, ret_letter, ret_fd);
+}
+
+/* The launcher keeps no copy, so that the child notices when the parent closes the stream. */
+static void hand_stream(int fd, struct helper_process *child)
+{
+	(void)proc_hand(fd, 0, child->fd);
+	close(child->fd);
+	child->fd = -1;
+}
+
+/* It takes no program and no argument from its parent, which would otherwise get around its seccomp filter. */
+static _Noreturn void run_launcher(int fd, int life_fd, const char *program, int timeout_s)
+{
+	struct helper_process child = { 0 };
+	int passed;
+	char letter;
+
+	for (int i = STDERR_FILENO + 1; i < max(fd, life_fd); i++)
+		if (i != min(fd, life_fd))
+			close(i);
+	closefrom(max(fd, life_fd) + 1);
+	prctl(PR_SET_NAME, "mb:launcher");
+	signal(SIGTERM, SIG_IGN);
+	signal(SIGHUP, SIG_IGN);
+	signal(SIGUSR1, SIG_IGN);
+	while (take_letter(fd, &letter, &passed) && passed < 0) {
+		enum helper_end end = stop_directly(&child);
+
+		if (letter == LAUNCHER_STOP)
+			(void)proc_hand(fd, (char)end, -1);
+		else if (start_directly(program, timeout_s, &child))
+			hand_stream(fd, &child);
+		else
+			(void)proc_hand(fd, (char)errno, -1);
+	}
+	(void)stop_directly(&child);
+	_exit(0);
+}
+
+bool helper_os_start_launcher(const char *program, int timeout_s, struct helper_process *process)
+{
+	int pair[2], life[2];
+
+	if (proc_pair(pair) != OK || proc_pair(life) != OK)
+		return false;
+	pid_t pid = fork();
+
+	if (pid == 0) {
+		close(pair[0]);
+		close(life[0]);
+		run_launcher(pair[1], life[1], program, timeout_s);
+	}
+	close(pair[1]);
+	close(life[1]);
+	process->launcher = (struct helper_launcher){ pair[0], life[0] };
+	return pid > 0;
+}
+
+bool helper_os_start(const char *program, int timeout_s, struct helper_process *ret)
+{
+	char error = EPIPE;
+
+	if (ret->launcher.fd == 0)
+		return start_directly(program, timeout_s, ret);
+	if (proc_hand(ret->launcher.fd, LAUNCHER_START, -1) != OK || !take_letter(ret->launcher.fd, &error, &ret->fd))
+		error = EPIPE;
+	else if (ret->fd < 0 && error == 0)	/* the descriptor was dropped on its way */
+		error = EMFILE;
+	errno = (unsigned char)error;
+	ret->pid = error == 0 ? HELPER_LAUNCHED : 0;
+	return error == 0;
+}
+
+enum helper_end helper_os_stop(struct helper_process *process)
+{
+	char end = HELPER_STOPPED;
+	int unused;
+
+	if (process->launcher.fd == 0 || process->pid == 0)
+		return stop_directly(process);
+	if (proc_hand(process->launcher.fd, LAUNCHER_STOP, -1) != OK ||
+	    !take_letter(process->launcher.fd, &end, &unused))
+		end = HELPER_STOPPED;
+	close(process->fd);
+	process->pid = 0;
+	return (enum helper_end)end;
 }
 
 bool helper_os_write(int fd, const void *bytes, size_t len)

@@ -10,9 +10,15 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct helper_launcher {		/* all zero: the parent starts the child itself */
+	int fd;
+	int life_fd;			/* becomes readable when the launcher has ended */
+};
+
 struct helper_process {
 	int pid;			/* 0: it does not run */
 	int fd;
+	struct helper_launcher launcher;
 };
 
 enum helper_end {
@@ -21,7 +27,13 @@ enum helper_end {
 	HELPER_CRASHED,			/* by a signal that a program brings upon itself */
 };
 
-/* Reads and writes of the stream fail after timeout_s without progress. Returns false with errno set. */
+/*
+ * For a parent that is about to lose the right to start and to signal processes (priv_os.h), and has no threads yet.
+ * It forks a launcher, which does both for this one child, and ends with the parent. Returns false with errno set.
+ */
+bool helper_os_start_launcher(const char *program, int timeout_s, struct helper_process *process);
+/* Reads and writes of the stream fail after timeout_s without progress. A launcher uses the arguments that it was
+ * started with. Returns false with errno set. */
 bool helper_os_start(const char *program, int timeout_s, struct helper_process *ret);
 /* Kills it if it still runs. */
 enum helper_end helper_os_stop(struct helper_process *process);

@@ -527,6 +527,11 @@ static int append_all(struct turn *u, int n)
 			b->kafka_error = 18;	/* RECORD_LIST_TOO_LARGE */
 			continue;
 		}
+		if (b->is_conditional && (uint64_t)b->expected_offset != u->pub.w[W_END]) {	/* REGISTRY-1 */
+			refuse(b, E_RANGE);
+			b->kafka_error = 1;	/* OFFSET_OUT_OF_RANGE */
+			continue;
+		}
 		int bad = check_producer(u, b, &p);
 		if (bad) {
 			if (bad != E_EXIST)

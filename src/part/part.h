@@ -170,6 +170,8 @@ struct part_batch {			/* one record batch v2 that passed batch_check() */
 	int32_t verifier_epoch;		/* E_CONFLICT if the producer's last marker is from a later one */
 	bool follows_refused;		/* an earlier batch is to be retried: this one cannot be the producer's first */
 	bool may_overtake;		/* its client may have an earlier batch on its way to another broker */
+	bool is_conditional;		/* it is appended at expected_offset, or refused with OFFSET_OUT_OF_RANGE */
+	int64_t expected_offset;
 	/* out: */
 	int err;			/* OK, or see part_append() */
 	int16_t kafka_error;		/* the protocol's code for err */

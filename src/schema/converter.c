@@ -187,6 +187,33 @@ bool converter_run(struct converter *converter, struct schema *schema, enum sche
 	return false;
 }
 
+bool converter_ask(struct converter *converter, enum schema_operation operation, struct bytes in, struct buf *out,
+		   char *why)
+{
+	while (start_process(converter, why)) {
+		bool is_first = !converter->has_converted;
+
+		converter->has_converted = true;
+		enum outcome outcome = exchange(converter, operation, 0, in, out, why);
+
+		converter->is_at_fault = outcome == INTERRUPTED;
+		if (!has_died(outcome) || is_first)
+			return outcome == DONE;
+	}
+	converter->is_at_fault = true;
+	return false;
+}
+
+/* A missing program is reported when it is needed. */
+bool converter_start_launcher(struct converter *converter)
+{
+	char path[PATH_MAX];
+
+	if (!spawn_find_program(PROGRAM, SBINDIR, path, sizeof path))
+		(void)snprintf(path, sizeof path, "%s/" PROGRAM, SBINDIR);
+	return helper_os_start_launcher(path, RESPONSE_TIMEOUT_S, &converter->process);
+}
+
 bool converter_add_to_batch(struct converter *converter, const struct schema *schema, enum schema_operation operation,
 			    struct bytes in)
 {

@@ -42,6 +42,12 @@ bool converter_load(struct converter *converter, struct schema *schema, char *wh
 bool converter_run(struct converter *converter, struct schema *schema, enum schema_operation operation,
 		   struct bytes in, struct buf *out, char *why);
 
+/* The same for an operation that needs no loaded schema. */
+bool converter_ask(struct converter *converter, enum schema_operation operation, struct bytes in, struct buf *out,
+		   char *why);
+/* See helper_os_start_launcher(). */
+bool converter_start_launcher(struct converter *converter);
+
 /*
  * A round trip to the process costs more than a small record, so many can be converted in one. A record for which that
  * fails is left to converter_run(), which tells why. No other call may come between these two.

@@ -4,6 +4,8 @@
 
 #include "base/str.h"
 
+#define TOPIC_SCHEMAS "_schemas"	/* the schema registry's */
+
 /* Trap 24: 1-249 of [a-zA-Z0-9._-], not "." or "..". */
 bool topic_name_ok(struct str name);
 /* Trap 26: exactly three names. */

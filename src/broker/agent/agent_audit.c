@@ -54,8 +54,8 @@ void agent_audit_flush(struct agent *a)
 	    q_state(a->q) != Q_READY)
 		return;
 	buf_init(&lines, CHUNK_BYTES);
-	for (int i = 0; i < a->env->workers && lines.len == 0; i++) {
-		s->audit_worker = (s->audit_worker + 1) % a->env->workers;
+	for (int i = 0; i < audit_queue_rings(a->env) && lines.len == 0; i++) {
+		s->audit_worker = (s->audit_worker + 1) % audit_queue_rings(a->env);
 		audit_queue_peek(a->env, s->audit_worker, CHUNK_BYTES, &lines);
 	}
 	if (lines.len > 0)

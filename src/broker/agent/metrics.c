@@ -84,7 +84,7 @@ static void processes(struct role_env *env, struct buf *b)
 	for (int r = 0; r < SUPER_ROLES; r++) {
 		snprintf(labels, sizeof labels, "role=\"%s\"", super_role_name((enum super_role)r));
 		value(b, metric_name(METRIC_RESTARTS), labels,
-		      atomic_load(bell_word(env->bells, (enum bell_word)(BELL_RESTARTS_ROLE + r))));
+		      atomic_load(super_restarts(env->bells, r)));
 	}
 	if (restarts_of_quorum(env, &v))
 		value(b, metric_name(METRIC_RESTARTS), "role=\"quorum\"", v);
@@ -222,6 +222,19 @@ static void render_log_cleaner(struct role_env *env, struct buf *b)
 	single(b, METRIC_UNCLEANABLE_BYTES, tally_get(tallies, TALLY_UNCLEANABLE_BYTES));
 }
 
+static void render_registry(struct role_env *env, struct buf *page)
+{
+	_Atomic uint64_t *tallies = bell_counters(env->bells, PROC_REGISTRY);
+
+	if (!conf_has_registry(env->conf))
+		return;
+	single(page, METRIC_REGISTRY_SCHEMAS, tally_get(tallies, TALLY_REGISTRY_SCHEMAS));
+	single(page, METRIC_REGISTRY_VERSIONS, tally_get(tallies, TALLY_REGISTRY_VERSIONS));
+	single(page, METRIC_REGISTRY_BYTES, tally_get(tallies, TALLY_REGISTRY_BYTES));
+	single(page, METRIC_REGISTRY_SKIPPED, tally_get(tallies, TALLY_REGISTRY_SKIPPED));
+	single(page, METRIC_REGISTRY_READ_ONLY, tally_get(tallies, TALLY_REGISTRY_READ_ONLY));
+}
+
 void metrics_text(struct role_env *env, struct buf *page)
 {
 	counters(env, page);
@@ -229,4 +242,5 @@ void metrics_text(struct role_env *env, struct buf *page)
 	partitions(env, page);
 	replication(env, page);
 	render_log_cleaner(env, page);
+	render_registry(env, page);
 }

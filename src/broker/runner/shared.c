@@ -162,6 +162,7 @@ static int publish_image(struct role_env *env, const void *block, size_t bytes)
 	bell_nudge(env->bells, PROC_STORAGE);
 	fetchers_nudge(env->bells);
 	bell_nudge(env->bells, PROC_TIER);
+	bell_nudge(env->bells, PROC_REGISTRY);
 	if (atomic_exchange(bell_word(env->bells, BELL_MIRRORS), image_has_mirrors(block)) || image_has_mirrors(block))
 		bell_nudge(env->bells, PROC_MIRROR);
 	return OK;

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "broker/main_registry.h"
 #include "broker/supervisor/keeper.h"
 #include "broker/tier_client/tier_protocol.h"
 #include "ipc/fetchers.h"
@@ -67,6 +68,17 @@ static int listen_to(const char *at, bool patient, int number, const char *setti
 	return fail(fd, why, NULL, hint);
 }
 
+static int open_registry_listeners(const struct host *h, bool patient)
+{
+	struct registry_listener listeners[HOST_REGISTRY_MAX];
+	char unused[CONF_ERR_BYTES];
+	int n = registry_listeners(h->conf, listeners, unused), err = OK;
+
+	for (int i = 0; i < n && err == OK; i++)
+		err = listen_to(listeners[i].address, patient, FD_REGISTRY + i, "schema.registry.listeners");
+	return err;
+}
+
 static int open_sockets(struct host *h, bool patient)
 {
 	const char *list = conf_str(h->conf, "metrics.listeners");
@@ -83,6 +95,8 @@ static int open_sockets(struct host *h, bool patient)
 		snprintf(at, sizeof at, "%.*s", (int)one.len, one.p);
 		err = listen_to(at, patient, FD_METRICS + h->n_metrics++, "metrics.listeners");
 	}
+	if (err == OK)
+		err = open_registry_listeners(h, patient);
 	snprintf(at, sizeof at, "unix:%s/agent.sock", h->run_dir);
 	if (err == OK)
 		err = listen_to(at, false, FD_AGENT, "run.dir");
@@ -163,7 +177,7 @@ static void inherit(struct keeper *k)
 	size_t bytes = bell_bytes(k->h->limits.parts), got;
 	const void *old;
 
-	atomic_fetch_add(bell_word(k->bells, (enum bell_word)(BELL_RESTARTS_ROLE + SUPER_SELF)), 1);
+	atomic_fetch_add(super_restarts(k->bells, SUPER_SELF), 1);
 	log_os("supervisor", LOG_OS_WARN, "the broker was killed before; its shared memory is taken over", NULL, NULL);
 	if (k->h->no_tmpfs || shm_map_ro(k->h->pages, &old, &got) != OK)
 		return;
@@ -173,8 +187,8 @@ static void inherit(struct keeper *k)
 		for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
 			atomic_store(bell_word(k->bells, words[i]), atomic_load(bell_word(b, words[i])));
 		for (int r = 0; r < SUPER_ROLES; r++)
-			atomic_fetch_add(bell_word(k->bells, (enum bell_word)(BELL_RESTARTS_ROLE + r)),
-					 atomic_load(bell_word(b, (enum bell_word)(BELL_RESTARTS_ROLE + r))));
+			atomic_fetch_add(super_restarts(k->bells, r),
+					 atomic_load(super_restarts(b, r)));
 		mem_free(b);
 	}
 	shm_unmap(old, got);

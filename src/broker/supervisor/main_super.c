@@ -294,7 +294,7 @@ static void ended(struct keeper *k, int i, int status)
 	if (k->policy.restarts[c->role] != before) {
 		log_os("supervisor", LOG_OS_WARN, "a process ended and is replaced", what, NULL);
 		atomic_fetch_add(bell_word(k->bells, BELL_RESTARTS), 1);
-		atomic_fetch_add(bell_word(k->bells, (enum bell_word)(BELL_RESTARTS_ROLE + c->role)), 1);
+		atomic_fetch_add(super_restarts(k->bells, c->role), 1);
 		if (c->keeps_dying_ms > 0)
 			report_dying(k, c, status);
 	}
@@ -468,6 +468,8 @@ int supervise(struct host *h)
 	super_add_mirror(&k.policy);
 	if (conf_has_store(h->conf))
 		super_add_tier(&k.policy);
+	if (conf_has_registry(h->conf))
+		super_add_registry(&k.policy);
 	int err = list ? keeper_take_over(&k, list, now_ms()) : keeper_open(&k);
 	unsetenv(HOST_HANDOVER);
 	if (err != OK || watch_signals(&k) != OK)

@@ -47,6 +47,11 @@ void super_add_mirror(struct super *s)
 	add(s, SUPER_MIRROR, 0, PROC_MIRROR);
 }
 
+void super_add_registry(struct super *s)
+{
+	add(s, SUPER_REGISTRY, 0, PROC_REGISTRY);
+}
+
 void super_add_fetchers(struct super *s, unsigned count)
 {
 	for (unsigned i = 1; i < count; i++)
@@ -72,6 +77,8 @@ const char *super_role_name(enum super_role r)
 		return "tier";
 	case SUPER_MIRROR:
 		return "mirror";
+	case SUPER_REGISTRY:
+		return "registry";
 	case SUPER_ROLES:
 		break;
 	}

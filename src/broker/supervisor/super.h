@@ -23,15 +23,24 @@
 
 #include "base/problem.h"
 #include "broker/role.h"
+#include "broker/tallies.h"
 
 #define SUPER_CHILDREN_MAX 64
 
 /* The supervisor is no child of itself; it has a row of its own among the restarts. */
 enum super_role {
 	SUPER_AGENT, SUPER_STORAGE, SUPER_GROUPS, SUPER_WORKER, SUPER_SELF, SUPER_FETCHER,
-	SUPER_TIER, SUPER_MIRROR,
+	SUPER_TIER, SUPER_MIRROR, SUPER_REGISTRY,
 	SUPER_ROLES,
 };
+
+/* How often a role was started again. The shared words are all in use, and earlier releases depend on their order. */
+static inline _Atomic uint64_t *super_restarts(struct bells *bells, int role)
+{
+	if (role == SUPER_REGISTRY)
+		return &bell_counters(bells, PROC_REGISTRY)[TALLY_REGISTRY_RESTARTS];
+	return bell_word(bells, (enum bell_word)(BELL_RESTARTS_ROLE + role));
+}
 
 /* How a process of the broker ends; moldau-broker(8), exit status. */
 enum super_status {
@@ -106,6 +115,8 @@ void super_init(struct super *s, int workers, uint64_t hang_ms);
 void super_add_tier(struct super *s);
 /* The same for the mirror process, which only simulated brokers may lack. */
 void super_add_mirror(struct super *s);
+/* The same for a broker that serves the schema registry. */
+void super_add_registry(struct super *s);
 /* After all others, so that those keep their numbers in a handover. count includes the one of super_init(). */
 void super_add_fetchers(struct super *s, unsigned count);
 const char *super_role_name(enum super_role r);

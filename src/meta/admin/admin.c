@@ -2,11 +2,14 @@
 #include "meta/admin/admin.h"
 
 #include "base/assert.h"
+#include "base/conf.h"
 #include "base/sip.h"
+#include "base/strings.h"
 #include "base/text.h"
 #include "meta/backups.h"
 #include "meta/kafka_rule.h"
 #include "wire/kafka_error.h"
+#include "wire/topic_name.h"
 
 #define VALUE_MAX (1u << 20)
 #define OPS_FULL 100000u		/* half of what the quorum takes in a batch, or as one request: ... */
@@ -255,6 +258,32 @@ int16_t control_check_together(struct control *x, const struct str *kv, uint32_t
 	*ret_msg = control_num(x, "conflict topic config setting min.compaction.lag.ms (", min,
 			       ") > max.compaction.lag.ms (", max, ")");
 	return KAFKA_INVALID_CONFIG;
+}
+
+bool control_is_registry_topic(const struct control *x, struct str topic)
+{
+	return str_is(topic, TOPIC_SCHEMAS) && conf_has_registry(x->conf);
+}
+
+/* The policy must be the topic's own, or a change of the cluster's default would make its records expire. */
+int16_t control_check_registry_topic(const struct control *x, struct str topic, const struct str *kv, uint32_t pairs,
+				     struct str *ret_msg)
+{
+	bool is_compacted = false, is_unclean = false;
+
+	if (!control_is_registry_topic(x, topic))
+		return KAFKA_NONE;
+	for (size_t i = 0; i < pairs; i++) {
+		struct str value = conf_trim(kv[i * 2 + 1]);
+
+		is_compacted |= str_is(kv[i * 2], "cleanup.policy") && str_is(value, "compact");
+		is_unclean |= str_is(kv[i * 2], "unclean.leader.election.enable") && str_is_nocase(value, "true");
+	}
+	if (is_compacted && !is_unclean)
+		return KAFKA_NONE;
+	*ret_msg = STR("The schema registry keeps its schemas in this topic, which must not lose records. It needs "
+		       "cleanup.policy=compact, and no unclean leader elections.");
+	return KAFKA_POLICY_VIOLATION;
 }
 
 #define PRODUCER_IDS_PER_MS 100		/* more than brokers claim, or the blocks would run ahead of the clock */

@@ -153,6 +153,12 @@ int16_t control_check_topic(struct control *x, struct str name, struct str value
 /* Rules between the settings of a topic; kv: name, value, name, value ... */
 int16_t control_check_together(struct control *x, const struct str *kv, uint32_t pairs, struct str *ret_msg);
 
+/* Whether this broker's schema registry depends on the topic. */
+bool control_is_registry_topic(const struct control *x, struct str topic);
+/* Refuses settings with which that topic would lose records. */
+int16_t control_check_registry_topic(const struct control *x, struct str topic, const struct str *kv, uint32_t pairs,
+				     struct str *ret_msg);
+
 /* ---- tiering.c ---- */
 
 /* The rules of tiered storage for the settings that a topic, new or not, is to have. */

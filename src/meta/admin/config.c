@@ -625,6 +625,8 @@ static int16_t alter(struct control *x, int8_t type, struct str name, const stru
 		rc = control_check_together(x, kv, pairs, msg);
 	if (rc == KAFKA_NONE && topic)
 		rc = control_check_tiering(x, name, kv, pairs, msg);
+	if (rc == KAFKA_NONE && topic)
+		rc = control_check_registry_topic(x, name, kv, pairs, msg);
 	if (rc == KAFKA_NONE && type == RESOURCE_GROUP) {
 		struct group_change change = { name, key + had, all - had, kv, pairs };
 

@@ -58,6 +58,10 @@ static int16_t delete_one(struct control *x, struct str name, const struct uuid 
 		return refuse(msg, by_id ? KAFKA_UNKNOWN_TOPIC_ID : KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
 			      by_id ? STR("This server does not host this topic ID.") :
 				      STR("This server does not host this topic-partition."));
+	if (control_is_registry_topic(x, str_of(t->name)) && !topic_is_restoring(t->mirror))
+		return refuse(msg, KAFKA_POLICY_VIOLATION,
+			      STR("The schema registry keeps its schemas in this topic, and records cannot be decoded "
+				  "without them. To delete it, first unset schema.registry.listeners on all brokers."));
 	*ret = t;
 	return KAFKA_NONE;
 }

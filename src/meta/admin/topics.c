@@ -251,7 +251,8 @@ static int16_t plan_auto(struct control *x, const ask_t *t, struct plan *p, stru
 	bool offsets = str_is(t->name, "__consumer_offsets"), transactions = str_is(t->name, "__transaction_state");
 	const char *partitions = offsets ? "offsets.topic.num.partitions" :
 				 transactions ? "transaction.state.log.num.partitions" : "num.partitions";
-	const char *factor = offsets ? "offsets.topic.replication.factor" :
+	bool schemas = control_is_registry_topic(x, t->name);
+	const char *factor = offsets || schemas ? "offsets.topic.replication.factor" :
 			     transactions ? "transaction.state.log.replication.factor" : "default.replication.factor";
 	int32_t alive = control_alive(x), placeable = control_placeable(x);
 
@@ -262,8 +263,10 @@ static int16_t plan_auto(struct control *x, const ask_t *t, struct plan *p, stru
 		return refuse(msg, KAFKA_INVALID_PARTITIONS,
 			      STR("Number of partitions was set to an invalid non-positive value."));
 	p->parts = t->num_partitions > 0 ? t->num_partitions : (int32_t)conf_int(x->conf, partitions);
+	if (schemas && t->num_partitions < 0)
+		p->parts = 1;
 	p->rf = t->replication_factor > 0 ? t->replication_factor : (int32_t)conf_int(x->conf, factor);
-	if ((offsets || transactions) && t->replication_factor < 0 && p->rf > alive && alive > 0)
+	if ((offsets || transactions || schemas) && t->replication_factor < 0 && p->rf > alive && alive > 0)
 		p->rf = alive;		/* the controller adds replicas as brokers join */
 	if (p->rf > placeable || p->rf > META_REPLICAS_MAX)
 		return refuse(msg, KAFKA_INVALID_REPLICATION_FACTOR,
@@ -310,8 +313,13 @@ static int16_t plan_configs(struct control *x, const ask_t *t, struct plan *p, s
 
 	if (together == KAFKA_NONE && !is_restore(x))
 		together = control_check_tiering(x, t->name, p->kv, p->pairs, msg);
+	/* A mirror or a restore brings the topic as it is. The registry only reads it if its settings are unsafe. */
+	if (together == KAFKA_NONE && !x->new_mirrors)
+		together = control_check_registry_topic(x, t->name, p->kv, p->pairs, msg);
 	if (together)
 		return together;
+	if (!x->new_mirrors && control_is_registry_topic(x, t->name) && (t->num_partitions > 1 || t->assignments_n > 1))
+		return refuse(msg, KAFKA_INVALID_PARTITIONS, STR("The schema registry's topic has one partition."));
 	if (!control_conf_fits(p->kv, p->pairs))
 		return refuse(msg, KAFKA_INVALID_CONFIG, CONTROL_CONF_TOO_LONG);
 	if (str_is(t->name, "__consumer_offsets") && t->configs_n <= 0) {
@@ -588,6 +596,8 @@ static int16_t grow_one(struct control *x, const struct create_partitions_reques
 		return refuse(msg, KAFKA_INVALID_PARTITIONS,
 			      STR("The number of partitions of __transaction_state cannot be changed: open "
 				  "transactions would lose their coordinators."));
+	if (control_is_registry_topic(x, a->name) && !x->new_mirrors)
+		return refuse(msg, KAFKA_INVALID_PARTITIONS, STR("The schema registry's topic has one partition."));
 	if (mirror_is_read_only(t->mirror) && !x->new_mirrors)
 		return refuse(msg, KAFKA_POLICY_VIOLATION, STR(MIRROR_READ_ONLY_MESSAGE));
 	if (meta_restore_is_open(&x->m->restore))	/* RESTORE-1: an awaited broker may have these partitions */

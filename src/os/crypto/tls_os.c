@@ -673,3 +673,16 @@ void tls_alt_names(struct tls_conn *c, struct buf *out)
 		put_alt_name(sk_GENERAL_NAME_value(names, i), out);
 	GENERAL_NAMES_free(names);
 }
+
+bool tls_os_peer_names(struct ssl_st *ssl, struct buf *subject, struct buf *alt_names)
+{
+	struct tls_conn borrowed = { .ssl = ssl };
+	const char *name = tls_subject(&borrowed);
+
+	if (!name)
+		return false;
+	buf_put(subject, name, strlen(name));
+	tls_alt_names(&borrowed, alt_names);
+	OPENSSL_free(borrowed.subject);
+	return true;
+}

@@ -21,6 +21,7 @@
 struct tls_os;				/* certificate, key, authorities */
 struct tls_conn;
 struct ssl_ctx_st;
+struct ssl_st;
 
 enum tls_client_auth { TLS_CLIENT_NONE, TLS_CLIENT_WANT, TLS_CLIENT_NEED };
 
@@ -72,6 +73,8 @@ bool tls_pending(const struct tls_conn *c);
 const char *tls_subject(struct tls_conn *c);
 /* Appends that certificate's subjectAltNames, a line each: "URI:...", "DNS:..." or "email:...". */
 void tls_alt_names(struct tls_conn *c, struct buf *out);
+/* Both, for a connection that libevent drives. False: the other side has shown no certificate. */
+bool tls_os_peer_names(struct ssl_st *ssl, struct buf *subject, struct buf *alt_names);
 /* Why it was refused, by us or by the other side, in words; NULL: it was not. */
 const char *tls_why(const struct tls_conn *c);
 

@@ -142,12 +142,18 @@ static int start_server(struct loop_os *loop, int fd, const struct server *optio
 	return OK;
 }
 
-int http_server_start(struct loop_os *loop, int fd, struct tls_os *tls, http_handler *on_request, void *ctx)
+int http_server_start_with_limit(struct loop_os *loop, int fd, struct tls_os *tls, uint32_t body_bytes_max,
+				 http_handler *on_request, void *ctx)
 {
 	const uint16_t methods = EVHTTP_REQ_GET | EVHTTP_REQ_POST | EVHTTP_REQ_PUT | EVHTTP_REQ_PATCH |
 				 EVHTTP_REQ_DELETE;
 
-	return start_server(loop, fd, &(struct server){ tls, on_request, ctx, methods, HTTP_BODY_MAX });
+	return start_server(loop, fd, &(struct server){ tls, on_request, ctx, methods, body_bytes_max });
+}
+
+int http_server_start(struct loop_os *loop, int fd, struct tls_os *tls, http_handler *on_request, void *ctx)
+{
+	return http_server_start_with_limit(loop, fd, tls, HTTP_BODY_MAX, on_request, ctx);
 }
 
 int http_server_start_read_only(struct loop_os *loop, int fd, http_handler *on_request, void *ctx)
@@ -168,6 +174,14 @@ const char *http_exchange_query(struct http_exchange *exchange)
 	const char *query = evhttp_uri_get_query(evhttp_request_get_evhttp_uri((struct evhttp_request *)exchange));
 
 	return query ? query : "";
+}
+
+bool http_exchange_certificate(struct http_exchange *exchange, struct buf *subject, struct buf *alt_names)
+{
+	struct evhttp_connection *connection = evhttp_request_get_connection((struct evhttp_request *)exchange);
+	SSL *ssl = bufferevent_openssl_get_ssl(evhttp_connection_get_bufferevent(connection));
+
+	return ssl && tls_os_peer_names(ssl, subject, alt_names);
 }
 
 void http_respond(struct http_exchange *exchange, const struct http_response *response)

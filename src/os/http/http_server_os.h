@@ -25,12 +25,17 @@ typedef void http_handler(void *ctx, const struct http_request *request, struct 
 /* Takes over a listening socket, for the life of the process. tls is NULL for plain HTTP. OK or E_LIMIT. */
 int http_server_start(struct loop_os *loop, int fd, struct tls_os *tls, http_handler *on_request,
 		      void *ctx) MUST_CHECK;
+/* The same with another limit than HTTP_BODY_MAX. */
+int http_server_start_with_limit(struct loop_os *loop, int fd, struct tls_os *tls, uint32_t body_bytes_max,
+				 http_handler *on_request, void *ctx) MUST_CHECK;
 /* The same without TLS, for GET and HEAD only. */
 int http_server_start_read_only(struct loop_os *loop, int fd, http_handler *on_request, void *ctx) MUST_CHECK;
 
 /* Parts of the request's target, not decoded; "" if it has none. */
 const char *http_exchange_path(struct http_exchange *exchange);
 const char *http_exchange_query(struct http_exchange *exchange);
+/* In the handler. Appends the names of the client's certificate, as tls_os.h has them. False: it has shown none. */
+bool http_exchange_certificate(struct http_exchange *exchange, struct buf *subject, struct buf *alt_names);
 
 /* Copies the response and ends the exchange. */
 void http_respond(struct http_exchange *exchange, const struct http_response *response);

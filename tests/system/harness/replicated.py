@@ -78,6 +78,9 @@ class Broker:
 
     def start(self, wait=True):
         assert not self.running()
+        if "schema.registry.listeners" in self.settings:
+            self.settings["schema.registry.listeners"] = self.settings["schema.registry.listeners"].format(
+                host=self.host)
         command = [*self.wrapper, os.path.join(self.build, "moldau-broker")]
         for name, value in self.settings.items():
             command += ["--set", f"{name}={value}"]

@@ -13,10 +13,12 @@
 
 #include "base/assert.h"
 #include "base/be.h"
+#include "broker/conditional_batch.h"
 #include "broker/latency.h"
 #include "broker/worker/api/api.h"
 #include "broker/worker/append.h"
 #include "broker/part_conf.h"
+#include "broker/purpose.h"
 #include "broker/volume.h"
 #include "broker/worker/api/guard.h"
 #include "broker/worker/api/produce_check.h"
@@ -42,6 +44,7 @@ struct part_op {			/* one partition of one request */
 	struct waiter wt;
 	struct produce_checked checked;
 	struct batch_position position;
+	struct batch_condition condition;
 	struct uuid known_topic;	/* zero if the topic does not exist */
 	uint32_t known_slot;		/* PART_SLOT_NONE if this broker has no replica */
 	uint32_t slot;
@@ -511,7 +514,9 @@ static void begin_append(struct part_op *p, const struct api_place *place)
 	}
 	p->log_append_time = place->topic.conf.timestamp_type == 1;
 	p->a.slot = p->slot;
-	p->a.epoch = place->part.leader_epoch;
+	p->a.batch.is_conditional = p->condition.offset >= 0;
+	p->a.batch.expected_offset = p->condition.offset;
+	p->a.epoch = p->a.batch.is_conditional ? p->condition.leader_epoch : place->part.leader_epoch;
 	p->a.topic_id = place->topic.id;
 	p->a.offset_floor = place->part.offset_floor;
 	p->a.prepare = on_prepare;
@@ -661,6 +666,14 @@ static void begin_big(struct part_op *p, const struct image_topic *t, struct byt
 	check_next(op);
 }
 
+/* The frame is this request's own, so the batch can be changed in place. */
+static struct batch_condition take_condition(const struct req *q, struct bytes records)
+{
+	if (records.len < BATCH_HEAD || !str_is(q->client_id, purpose_client_id(PURPOSE_SCHEMA_WRITES)))
+		return (struct batch_condition){ .offset = -1 };
+	return conditional_batch_take((uint8_t *)(uintptr_t)records.p);
+}
+
 static void begin_part(struct part_op *p, const struct produce_request_topic_produce_data *t,
 		       struct bytes records)
 {
@@ -670,6 +683,7 @@ static void begin_part(struct part_op *p, const struct produce_request_topic_pro
 						(struct bytes){ (const uint8_t *)t->name.p, t->name.len };
 
 	count_add(q->w, COUNT_PRODUCE_REQUESTS, 1);
+	p->condition = take_condition(q, records);
 	p->position = refusals_position_of(topic, p->index, records);
 	p->sent = records.len > 0 ? (uint32_t)records.len : 0;
 	if (q->version >= 13 && uuid_is_zero(&t->topic_id)) {

@@ -1,0 +1,312 @@
+/*
+ * reader.c - follows _schemas as a consumer of its leader, and so sees only what is committed.
+ *
+ * A state that lags would call a schema unknown that another broker has just registered. So a request waits for a
+ * *barrier*: the leader is asked for the log's end after the request has arrived, and the reader gets there. All
+ * requests that arrive during one barrier share the next.
+ */
+#include <stdarg.h>
+#include <stdatomic.h>
+#include <stdio.h>
+
+#include "base/minmax.h"
+#include "broker/registry/registry.h"
+#include "wire/codec.h"
+#include "wire/kafka_api.h"
+#include "wire/kafka_error.h"
+#include "wire/kafka_gen.h"
+#include "wire/topic_name.h"
+
+#define FETCH_VERSION 13		/* names the topic by its id */
+#define LIST_OFFSETS_VERSION 6		/* a new leader refuses while its high watermark is behind */
+#define FETCH_BYTES (1 << 20)
+#define FETCH_WAIT_MS 5000
+#define TIMEOUT_MS 10000
+#define RETRY_US 50000
+#define PLAIN_BYTES_MAX ((size_t)64 << 20)
+#define ABSENCE_MIN_MS INT64_C(60000)
+#define LATEST (-1)
+#define EARLIEST (-2)
+
+__attribute__((format(printf, 2, 3))) static void note_failure(struct registry_process *p, const char *format, ...)
+{
+	va_list arguments;
+
+	va_start(arguments, format);
+	(void)vsnprintf(p->reader.why, sizeof p->reader.why, format, arguments);
+	va_end(arguments);
+}
+
+/* Returns when to try again. */
+static uint64_t note_error(struct registry_process *p, int err, int16_t code)
+{
+	if (err != OK)
+		note_failure(p, "broker %d, the leader of " TOPIC_SCHEMAS ", does not respond", p->place.leader);
+	else
+		note_failure(p, "broker %d, the leader of " TOPIC_SCHEMAS ", responds with %s", p->place.leader,
+			     kafka_error_name(code));
+	return registry_now_us(p) + RETRY_US;
+}
+
+void registry_reader_reset(struct registry_process *p)
+{
+	struct registry_reader *r = &p->reader;
+
+	registry_state_free(r->state);
+	r->state = registry_state_new(rng_next(&p->env->rng));
+	r->generation++;
+	r->offset = -1;
+	r->last_epoch = -1;
+	r->is_loaded = r->is_validated = false;
+	r->fetched_us = 0;
+	r->end = -1;
+	note_failure(p, "it is still reading " TOPIC_SCHEMAS);
+	(void)registry_reader_want_barrier(p);
+}
+
+static void start_again(struct registry_process *p, const char *why)
+{
+	p->env->log(p->env, LOG_WARN, "the schema registry reads " TOPIC_SCHEMAS " again", why, NULL);
+	registry_reader_reset(p);
+}
+
+/* ---- offsets ---- */
+
+static bool ask_for_offset(struct registry_process *p, enum broker_purpose purpose, int64_t timestamp,
+			   kafka_response_fn *on_response)
+{
+	struct list_offsets_request_list_offsets_partition partition;
+	struct list_offsets_request_list_offsets_topic topic = { .name = STR(TOPIC_SCHEMAS), .partitions = &partition,
+								 .partitions_n = 1 };
+	struct list_offsets_request request = { .replica_id = -1, .topics = &topic, .topics_n = 1 };
+
+	wire_init(&wire_list_offsets_request_list_offsets_partition, &partition);
+	partition.current_leader_epoch = p->place.leader_epoch;
+	partition.timestamp = timestamp;
+	return registry_send(p, purpose, &(struct kafka_request){ .key = KAFKA_LIST_OFFSETS, .message = &request,
+								  .version = LIST_OFFSETS_VERSION,
+								  .timeout_ms = TIMEOUT_MS }, on_response);
+}
+
+/* -1: there is none, and *ret_retry_us is set. */
+static int64_t take_offset(struct registry_process *p, int err, const struct list_offsets_response *response,
+			   uint64_t *ret_retry_us)
+{
+	registry_schedule(p);
+	if (err == OK && (response->topics_n != 1 || response->topics[0].partitions_n != 1))
+		err = E_BAD;
+	int16_t code = err == OK ? response->topics[0].partitions[0].error_code : KAFKA_NONE;
+
+	if (err == OK && code == KAFKA_NONE)
+		return response->topics[0].partitions[0].offset;
+	*ret_retry_us = note_error(p, err, code);
+	return -1;
+}
+
+static void on_start(void *ctx, int err, const void *response)
+{
+	struct registry_process *p = ctx;
+
+	p->reader.is_fetching = false;
+	p->reader.offset = take_offset(p, err, response, &p->reader.retry_us);
+}
+
+static void on_end(void *ctx, int err, const void *response)
+{
+	struct registry_process *p = ctx;
+
+	p->reader.is_asking = false;
+	p->reader.end = take_offset(p, err, response, &p->reader.ask_us);
+}
+
+/* ---- records ---- */
+
+static void apply_record(struct registry_process *p, const struct batch_record *record)
+{
+	struct registry_reader *r = &p->reader;
+	const struct registry_ledger *ledger = &r->state->ledger;
+
+	registry_state_apply(r->state, record->offset, record->key, record->value);
+	r->offset = record->offset + 1;
+	r->seen_next_id = max(r->seen_next_id, ledger->next_id);
+	if (ledger->offset == record->offset)
+		registry_writer_note_ledger(p, ledger->token);
+}
+
+static bool apply_batch(struct registry_process *p, const uint8_t *batch, const struct batch_head *head)
+{
+	struct batch_records records;
+	struct batch_record record;
+	const uint8_t *plain;
+	struct buf scratch;
+	size_t len;
+
+	if (head->records == 0 || (head->attributes & BATCH_CONTROL))
+		return true;
+	if (!batch_crc_ok(batch, head))
+		return false;
+	buf_init(&scratch, PLAIN_BYTES_MAX);
+	int err = batch_plain(batch, head, codec_port(p->reader.codec), &scratch, &plain, &len);
+
+	if (err == OK)
+		batch_records_init(&records, head, plain, len);
+	while (err == OK && (err = batch_records_next(&records, &record)) == OK)
+		if (record.offset >= p->reader.offset)
+			apply_record(p, &record);
+	buf_release(&scratch);
+	return err == E_NOENT;
+}
+
+/* A batch that cannot be read is never skipped, because its ids would be given out again. */
+static void apply_batches(struct registry_process *p, struct bytes batches)
+{
+	struct registry_reader *r = &p->reader;
+	size_t left = batches.len > 0 ? (size_t)batches.len : 0;
+	const uint8_t *at = batches.p, *batch;
+	struct batch_head head;
+	int err;
+
+	while ((err = batch_next(&at, &left, &head, &batch)) == OK && apply_batch(p, batch, &head)) {
+		r->offset = max(r->offset, batch_last_offset(&head) + 1);
+		r->last_epoch = head.leader_epoch;
+	}
+	if (err == E_NOENT || err == E_SHORT)
+		return;
+	note_failure(p, "the batch at offset %lld of " TOPIC_SCHEMAS " is damaged or too large", (long long)r->offset);
+	r->retry_us = registry_now_us(p) + (uint64_t)TIMEOUT_MS * 1000;
+}
+
+/* Compaction keeps a tombstone only for delete.retention.ms. */
+static bool may_have_missed_tombstones(const struct registry_process *p)
+{
+	uint64_t absent_ms = (registry_now_us(p) - p->reader.fetched_us) / 1000;
+
+	return p->reader.fetched_us != 0 && absent_ms > (uint64_t)max(p->place.tombstone_ms, ABSENCE_MIN_MS);
+}
+
+static void take_partition(struct registry_process *p, const struct fetch_response_partition_data *data)
+{
+	struct registry_reader *r = &p->reader;
+
+	if (data->error_code == KAFKA_OFFSET_OUT_OF_RANGE || data->diverging_epoch.end_offset >= 0) {
+		start_again(p, "the log was truncated");
+		r->retry_us = registry_now_us(p) + RETRY_US;
+	} else if (data->error_code != KAFKA_NONE) {
+		r->retry_us = note_error(p, OK, data->error_code);
+	} else if (may_have_missed_tombstones(p)) {
+		start_again(p, "it could not be read for longer than its delete.retention.ms");
+	} else {
+		r->is_validated = true;
+		r->fetched_us = registry_now_us(p);
+		note_failure(p, "it is still reading " TOPIC_SCHEMAS);
+		apply_batches(p, data->records);
+	}
+}
+
+static void on_fetched(void *ctx, int err, const void *message)
+{
+	const struct fetch_response *response = message;
+	struct registry_process *p = ctx;
+
+	p->reader.is_fetching = false;
+	registry_schedule(p);
+	if (err == OK && response->responses_n == 1 && response->responses[0].partitions_n == 1)
+		take_partition(p, &response->responses[0].partitions[0]);
+	else
+		p->reader.retry_us = note_error(p, err, err == OK ? response->error_code : KAFKA_NONE);
+}
+
+static bool fetch(struct registry_process *p)
+{
+	struct fetch_request_fetch_partition partition;
+	struct fetch_request_fetch_topic topic = { .topic = STR(""), .topic_id = p->place.topic_id,
+						   .partitions = &partition, .partitions_n = 1 };
+	struct fetch_request request;
+
+	wire_init(&wire_fetch_request_fetch_partition, &partition);
+	partition.current_leader_epoch = p->place.leader_epoch;
+	partition.fetch_offset = p->reader.offset;
+	partition.last_fetched_epoch = p->reader.last_epoch;
+	partition.partition_max_bytes = FETCH_BYTES;
+	wire_init(&wire_fetch_request, &request);
+	request.max_wait_ms = p->reader.is_validated ? FETCH_WAIT_MS : 0;
+	request.min_bytes = 1;
+	request.max_bytes = FETCH_BYTES;
+	request.topics = &topic;
+	request.topics_n = 1;
+	return registry_send(p, PURPOSE_SCHEMA_READS,
+			     &(struct kafka_request){ .key = KAFKA_FETCH, .version = FETCH_VERSION, .message = &request,
+						      .timeout_ms = FETCH_WAIT_MS + TIMEOUT_MS }, on_fetched);
+}
+
+/* ---- barriers ---- */
+
+uint64_t registry_reader_want_barrier(struct registry_process *p)
+{
+	struct registry_reader *r = &p->reader;
+
+	r->wanted = r->begun + 1;
+	if (r->waits_since_us == 0)
+		r->waits_since_us = registry_now_us(p);
+	return r->wanted;
+}
+
+static void pass_barrier(struct registry_process *p)
+{
+	struct registry_reader *r = &p->reader;
+
+	r->passed = r->begun;
+	r->end = -1;
+	r->is_loaded = true;
+	r->waits_since_us = r->wanted > r->passed ? registry_now_us(p) : 0;
+}
+
+/* A broker that is cut off from the quorum would not know that the topic has been created. */
+static void pass_without_topic(struct registry_process *p)
+{
+	if (registry_now_us(p) / 1000 >= atomic_load(bell_word(p->env->bells, BELL_LEASE_MS))) {
+		note_failure(p, "the broker does not reach its quorum");
+		return;
+	}
+	p->reader.begun = p->reader.wanted;
+	pass_barrier(p);
+}
+
+static void advance_barrier(struct registry_process *p)
+{
+	struct registry_reader *r = &p->reader;
+
+	/* An earlier leader's end may have been lost by an unclean election. */
+	if (!r->is_validated)
+		r->end = -1;
+	if (r->end >= 0 && r->offset >= r->end)
+		pass_barrier(p);
+	if (r->wanted == r->passed || r->is_asking || r->end >= 0 || !r->is_validated || registry_now_us(p) < r->ask_us)
+		return;
+	r->begun = r->wanted;
+	r->is_asking = ask_for_offset(p, PURPOSE_SCHEMA_BARRIERS, LATEST, on_end);
+}
+
+void registry_reader_advance(struct registry_process *p)
+{
+	struct registry_reader *r = &p->reader;
+
+	if (!p->image) {
+		note_failure(p, "the broker has not heard from its quorum yet");
+		return;
+	}
+	if (!p->place.exists) {
+		pass_without_topic(p);
+		return;
+	}
+	if (p->place.is_restoring) {
+		note_failure(p, TOPIC_SCHEMAS " is being restored");
+		return;
+	}
+	if (!r->is_fetching && registry_now_us(p) >= r->retry_us) {
+		r->is_fetching = r->offset < 0 ? ask_for_offset(p, PURPOSE_SCHEMA_READS, EARLIEST, on_start) : fetch(p);
+		if (!r->is_fetching)
+			note_failure(p, TOPIC_SCHEMAS " has no leader");
+	}
+	advance_barrier(p);
+}

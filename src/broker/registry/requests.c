@@ -1,0 +1,368 @@
+/*
+ * requests.c - takes each request through its waits, the oldest first.
+ *
+ *   AWAITS_LOG ---> run ---> its response
+ *                  ^ | +---> ASKING ----------+     moldau-schema, on a thread
+ *                  | +-----> AWAITS_WRITER ---+
+ *                  | +-----> WRITING ---------+---> committed: its response
+ *                  +--------------------------+
+ */
+#include <stdio.h>
+
+#include "auth/audit_changes.h"
+#include "base/strings.h"
+#include "broker/cluster_time.h"
+#include "broker/counters.h"
+#include "broker/registry/registry.h"
+#include "broker/security.h"
+#include "wire/kafka_error.h"
+#include "wire/topic_name.h"
+
+#define REQUESTS_MAX 4096
+#define HELD_BYTES_MAX (UINT64_C(64) << 20)
+#define TIMEOUT_US 20000000		/* below the timeouts of Confluent's clients */
+#define STALE_AFTER_US 3000000
+
+enum stage { AWAITS_LOG, ASKING, AWAITS_WRITER, WRITING, ANSWERED, FINISHED };
+
+struct registry_request {
+	struct work work;		/* first member */
+	struct registry_request *next;
+	struct registry_process *process;
+	struct registry_call *call;
+	struct registry_reply reply;
+	enum stage stage;
+	uint64_t deadline_us;
+	uint64_t barrier;		/* 0: it has not asked for one */
+	bool needs_barrier;		/* the older state did not give it a success */
+	size_t body_bytes;
+	struct schema_lane *lane;	/* this and the next two are the thread's while it is ASKING */
+	enum schema_answer answer;
+	struct buf result;
+	char peer[64];
+	struct bytes identity;
+	uint8_t identity_bytes[];
+};
+
+static void count_response(struct registry_process *p, int status)
+{
+	if (status >= 500)
+		registry_count(p, COUNT_REGISTRY_FAILED);
+	else if (status == 401 || status == 403)
+		registry_count(p, COUNT_REGISTRY_DENIED);
+	else if (status == REGISTRY_INCOMPATIBLE)
+		registry_count(p, COUNT_REGISTRY_INCOMPATIBLE);
+	else
+		registry_count(p, status == 200 ? COUNT_REGISTRY_OK : COUNT_REGISTRY_REFUSED);
+}
+
+void registry_refuse(struct registry_process *p, struct registry_reply reply, enum registry_error error,
+		     const char *message)
+{
+	int status = error < 1000 ? (int)error : (int)error / 100;
+	char text[400];
+	struct buf body;
+
+	(void)snprintf(text, sizeof text, "{\"error_code\":%d,\"message\":\"%s\"}", (int)error, message);
+	buf_init(&body, sizeof text);
+	buf_put_str(&body, str_of(text));
+	count_response(p, status);
+	reply.send(reply.ctx, status, &body);
+	buf_release(&body);
+}
+
+/* ---- ending ---- */
+
+static void audit(struct registry_request *r, const char *result)
+{
+	struct str principal = security_principal_of(r->identity);
+
+	registry_audit(r->process, &(struct registry_event){ principal.len > 0 ? principal : STR("User:ANONYMOUS"),
+							     r->peer, r->call->action, r->call->subject,
+							     r->call->detail, result });
+}
+
+static void respond(struct registry_request *r)
+{
+	int status = registry_call_status(r->call);
+
+	if (r->call->error == REGISTRY_FORBIDDEN && r->call->action)
+		audit(r, kafka_error_name(KAFKA_TOPIC_AUTHORIZATION_FAILED));
+	count_response(r->process, status);
+	r->reply.send(r->reply.ctx, status, &r->call->response);
+	r->stage = FINISHED;
+}
+
+static void free_request(struct registry_request *r)
+{
+	registry_call_free(r->call);
+	buf_release(&r->result);
+	mem_free(r);
+}
+
+static void give_up_write(struct registry_request *r)
+{
+	struct registry_writer *w = &r->process->writer;
+
+	if (w->refusal == KAFKA_MESSAGE_TOO_LARGE || w->refusal == KAFKA_RECORD_LIST_TOO_LARGE)
+		registry_call_fail(r->call, REGISTRY_TOO_LARGE,
+				   "The schema is larger than max.message.bytes of " TOPIC_SCHEMAS ". Raise that.");
+	else if (w->refusal != KAFKA_NONE)
+		registry_call_fail(r->call, REGISTRY_STORE_ERROR,
+				   "The change cannot be written to " TOPIC_SCHEMAS ": %s.", w->why);
+	else
+		registry_call_fail(r->call, REGISTRY_TIMED_OUT,
+				   "The change was not committed in time, and may or may not be made: %s. Try again.",
+				   w->why);
+	if (w->was_sent)
+		audit(r, w->refusal != KAFKA_NONE ? kafka_error_name(w->refusal) : AUDIT_UNKNOWN);
+	registry_writer_release(r->process);
+}
+
+static void time_out(struct registry_request *r)
+{
+	if (r->stage == WRITING)
+		give_up_write(r);
+	else if (r->stage == AWAITS_LOG)
+		registry_call_fail(r->call, REGISTRY_STORE_ERROR,
+				   "The registry cannot serve this request now: %s. Try again, or see `moldau health`.",
+				   r->process->reader.why);
+	else
+		registry_call_fail(r->call, REGISTRY_TIMED_OUT,
+				   "The request timed out, and has changed nothing. The registry is busy, or the "
+				   "schema has to be compared with too many versions. Try again.");
+	respond(r);
+}
+
+/* ---- moldau-schema ---- */
+
+static void run_question(struct work *work)
+{
+	struct registry_request *r = (struct registry_request *)work;
+
+	r->answer = r->lane->ask(r->lane, r->call->question, bytes_of_buf(&r->call->payload), &r->result);
+}
+
+static void on_answered(struct work *work)
+{
+	struct registry_request *r = (struct registry_request *)work;
+
+	r->stage = ANSWERED;
+	registry_schedule(r->process);
+}
+
+static void ask(struct registry_request *r)
+{
+	const struct registry_ports *ports = r->process->env->registry;
+
+	r->stage = ASKING;
+	r->lane = r->call->question == SCHEMA_CHECK ? ports->checker : ports->parser;
+	r->work = (struct work){ .run = run_question, .done = on_answered };
+	buf_reset(&r->result);
+	r->lane->work->submit(r->lane->work, &r->work);
+}
+
+/* False: the request has ended. */
+static bool take_answer(struct registry_request *r)
+{
+	struct registry_process *p = r->process;
+	struct str text = r->result.len > 0 ? str_of_bytes(bytes_of_buf(&r->result)) : STR("");
+
+	p->helper_why[0] = 0;
+	if (r->answer != SCHEMA_UNAVAILABLE) {
+		registry_call_take_result(r->call, r->answer == SCHEMA_ANSWERED, text);
+		return true;
+	}
+	(void)snprintf(p->helper_why, sizeof p->helper_why, "%.*s", (int)text.len, text.p);
+	registry_call_fail(r->call, REGISTRY_STORE_ERROR, "The registry cannot parse schemas now: %s.", p->helper_why);
+	respond(r);
+	return false;
+}
+
+/* ---- deciding ---- */
+
+static const char *explain_read_only(const struct registry_place *place)
+{
+	if (place->is_mirror)
+		return TOPIC_SCHEMAS " is a mirror topic. Make the change in its source, or promote the mirror.";
+	if (place->is_misshapen)
+		return TOPIC_SCHEMAS " must have one partition and cleanup.policy=compact.";
+	return NULL;
+}
+
+static bool has_passed_barrier(const struct registry_request *r)
+{
+	return r->barrier != 0 && r->process->reader.passed >= r->barrier;
+}
+
+static bool may_try_older_state(const struct registry_request *r)
+{
+	const struct registry_reader *reader = &r->process->reader;
+
+	if (r->needs_barrier || r->call->freshness == REGISTRY_NEWEST)
+		return false;
+	if (r->call->freshness == REGISTRY_ANY_STATE)
+		return true;
+	return reader->waits_since_us != 0 && registry_now_us(r->process) - reader->waits_since_us >= STALE_AFTER_US;
+}
+
+static void await_log(struct registry_request *r)
+{
+	r->stage = AWAITS_LOG;
+	if (r->barrier == 0)
+		r->barrier = registry_reader_want_barrier(r->process);
+}
+
+static void advance_write(struct registry_request *r);
+
+static void decide(struct registry_request *r)
+{
+	struct registry_process *p = r->process;
+	struct registry_view view = { p->reader.state, p->place.history, explain_read_only(&p->place) };
+	struct registry_call *call = r->call;
+
+	if (!p->reader.is_loaded || !(has_passed_barrier(r) || may_try_older_state(r))) {
+		await_log(r);
+		return;
+	}
+	view.history.seen_next_id = p->reader.seen_next_id;
+	view.history.now_ms = cluster_now_ms(p->env);
+	registry_call_run(call, &view);
+	if (call->outcome == REGISTRY_ASKS) {
+		ask(r);
+	} else if (call->outcome == REGISTRY_RESPONDS && (call->error == 0 || has_passed_barrier(r))) {
+		respond(r);
+	} else if (!has_passed_barrier(r)) {
+		r->needs_barrier = true;
+		await_log(r);
+	} else if (!registry_writer_is_free(p)) {
+		r->stage = AWAITS_WRITER;
+	} else {
+		r->stage = WRITING;
+		registry_writer_begin(p, r, call);
+		advance_write(r);
+	}
+}
+
+static void advance_write(struct registry_request *r)
+{
+	struct registry_process *p = r->process;
+
+	switch (registry_writer_advance(p)) {
+	case WRITER_BUSY:
+		break;
+	case WRITER_COMMITTED:
+		registry_writer_release(p);
+		registry_count(p, COUNT_REGISTRY_CHANGES);
+		audit(r, AUDIT_OK);
+		respond(r);
+		break;
+	case WRITER_OVERTAKEN:
+		registry_writer_release(p);
+		registry_count(p, COUNT_REGISTRY_CONFLICTS);
+		r->stage = AWAITS_WRITER;
+		break;
+	case WRITER_REFUSED:
+		give_up_write(r);
+		respond(r);
+		break;
+	}
+}
+
+static void advance_request(struct registry_request *r, uint64_t now_us)
+{
+	struct registry_process *p = r->process;
+
+	if (r->stage == ASKING || r->stage == FINISHED || (r->stage == ANSWERED && !take_answer(r)))
+		return;
+	bool can_go_on = r->stage == AWAITS_WRITER ? registry_writer_is_free(p) : r->stage != WRITING;
+
+	if (now_us >= r->deadline_us || (p->stop_us != 0 && now_us > p->stop_us))
+		time_out(r);
+	else if (can_go_on)
+		decide(r);
+}
+
+void registry_requests_advance(struct registry_process *p)
+{
+	struct registry_request **at = &p->requests;
+	uint64_t now_us = registry_now_us(p);
+
+	/* First, so that the oldest request gets the writer. */
+	if (p->writer.request)
+		advance_write(p->writer.request);
+	while (*at) {
+		struct registry_request *r = *at;
+
+		advance_request(r, now_us);
+		if (r->stage != FINISHED) {
+			at = &r->next;
+			continue;
+		}
+		*at = r->next;
+		p->requests_n--;
+		p->held_bytes -= r->body_bytes;
+		free_request(r);
+	}
+	p->requests_end = at;
+}
+
+/* ---- arriving ---- */
+
+static bool caller_allows(void *ctx, enum acl_operation operation, struct str topic)
+{
+	const struct registry_request *r = ctx;
+
+	return security_allows(r->process->env, r->identity, operation, ACL_TOPIC, topic);
+}
+
+bool registry_requests_admit(struct registry_process *p, const struct registry_input *input,
+			     struct registry_reply reply)
+{
+	if (p->requests_n < REQUESTS_MAX && p->held_bytes + (uint64_t)input->body.len <= HELD_BYTES_MAX)
+		return true;
+	registry_refuse(p, reply, REGISTRY_BUSY, "The registry has too many unfinished requests. Try again.");
+	return false;
+}
+
+void registry_serve(struct registry_process *p, struct bytes identity, const struct registry_input *input,
+		    struct registry_reply reply)
+{
+	struct registry_input checked = *input;
+	size_t identity_len = identity.len > 0 ? (size_t)identity.len : 0;
+
+	if (checked.body.len <= 0)
+		checked.body = STR("");
+	/* A lookup by id holds nothing, so a backlog of writes must not keep consumers from it. */
+	if (checked.body.len > 0 && !registry_requests_admit(p, &checked, reply))
+		return;
+	struct registry_request *r = mem_alloc(sizeof *r + identity_len);
+
+	r->process = p;
+	r->reply = reply;
+	r->deadline_us = registry_now_us(p) + TIMEOUT_US;
+	r->body_bytes = (size_t)checked.body.len;
+	r->identity = (struct bytes){ r->identity_bytes, (int32_t)identity_len };
+	if (identity_len > 0)
+		memcpy(r->identity_bytes, identity.p, identity_len);
+	(void)snprintf(r->peer, sizeof r->peer, "%s", input->peer ? input->peer : "");
+	buf_init(&r->result, SCHEMA_PAYLOAD_BYTES_MAX);
+	r->call = registry_call_new(input->method, input->target, checked.body,
+				    (struct registry_caller){ caller_allows, r },
+				    (int64_t)(rng_next(&p->env->rng) >> 12) + 1);
+	if (registry_call_is_malformed(r->call))
+		respond(r);
+	else
+		decide(r);
+	if (r->stage == AWAITS_LOG && !registry_requests_admit(p, &checked, reply))
+		r->stage = FINISHED;
+	if (r->stage == FINISHED) {
+		free_request(r);
+		return;
+	}
+	*p->requests_end = r;
+	p->requests_end = &r->next;
+	p->requests_n++;
+	p->held_bytes += r->body_bytes;
+	registry_schedule(p);
+}

@@ -1,0 +1,30 @@
+/*
+ * access.h - who may do what with a subject, by the ACLs of topics.
+ *
+ * A subject with a dash belongs to the topic before its last dash, which is right for "orders-value" and for
+ * "orders-com.example.Order". A subject without one is shared: every user may read it, and changing it takes the
+ * permission on a topic of the subject's own name. The registry as a whole counts as the topic _schemas.
+ */
+#ifndef REGISTRY_ACCESS_H
+#define REGISTRY_ACCESS_H
+
+#include "auth/records.h"
+#include "registry/state.h"
+
+struct registry_caller {
+	bool (*allows)(void *ctx, enum acl_operation operation, struct str topic);
+	void *ctx;
+};
+
+/* The topic whose ACLs apply. subject NULL: the whole registry. */
+struct str registry_topic_of(const char *subject);
+/* ACL_READ is also granted by Write on the topic, and by Read on _schemas. */
+bool registry_allows(const struct registry_caller *caller, enum acl_operation operation, const char *subject);
+/* Whether a readable schema refers to the version, directly or not. That schema is of no use without it. */
+bool registry_allows_as_reference(const struct registry_caller *caller, struct registry_state *state,
+				  const struct registry_version *version);
+/* Whether one of its versions can be read, in either way. */
+bool registry_allows_schema(const struct registry_caller *caller, struct registry_state *state,
+			    const struct registry_schema *schema);
+
+#endif

@@ -1,0 +1,140 @@
+/* call_in.h - what the handlers of routes share. A function that returns false or NULL has set the call's outcome. */
+#ifndef REGISTRY_CALL_IN_H
+#define REGISTRY_CALL_IN_H
+
+#include "auth/json.h"
+#include "registry/call.h"
+
+#define VERSION_LATEST (-1)
+
+struct registry_route {
+	const char *method;
+	const char *path;		/* $ stands for a subject, and # for a version or an id */
+	void (*handle)(struct registry_call *call);
+	enum registry_freshness freshness;
+	const char *action;
+};
+
+/* ---- routes.c ---- */
+
+/* Sets the route and what the path names. */
+bool call_route(struct registry_call *call, const char *method, struct str path);
+
+/* ---- call.c ---- */
+
+/* Percent-decoded, in the call's arena. NULL, without an outcome: it is not UTF-8 without a 0. */
+const char *call_decode(struct registry_call *call, struct str encoded);
+/* These two set no outcome either. */
+const char *call_parameter(struct registry_call *call, const char *name);
+bool call_flag(struct registry_call *call, const char *name);
+/* Takes over the value. */
+void call_respond(struct registry_call *call, json_t *value);
+bool call_authorize(struct registry_call *call, enum acl_operation operation, const char *subject);
+/* The path's version, which may be VERSION_LATEST. */
+bool call_read_version(struct registry_call *call, int32_t *ret);
+struct registry_subject *call_find_subject(struct registry_call *call, bool with_deleted);
+struct registry_version *call_find_version(struct registry_call *call, bool with_deleted);
+/* The first of the names, which end with NULL, whose member is not empty. It sets no outcome. */
+const char *call_find_member(const json_t *object, const char *const *names);
+
+struct call_result {
+	bool is_done;
+	const char *text;		/* the result, or the reason for the refusal */
+};
+
+/* False, without an outcome: it has not been asked for. */
+bool call_find_result(const struct registry_call *call, const char *key, struct call_result *ret);
+/* Takes over the payload. Returns false. */
+bool call_ask(struct registry_call *call, const char *key, enum schema_operation operation, json_t *payload);
+
+/* ---- records.c: each adds records to the call's batch ---- */
+
+void records_put_version(struct registry_call *call, int32_t number, int32_t id,
+			 const struct registry_content *content, bool is_deleted);
+void records_remove_version(struct registry_call *call, const struct registry_version *version);
+void records_delete_subject(struct registry_call *call, int32_t last_version);
+/* Of the call's subject, or the global one. It takes over the value; NULL removes the setting. */
+void records_put_setting(struct registry_call *call, enum registry_setting_kind kind, json_t *value);
+void records_put_ledger(struct registry_call *call);
+
+/* ---- definitions.c: schemas as moldau-schema takes them ---- */
+
+/* The schema in the request's body. */
+struct proposal {
+	struct registry_content given;
+	char key[24];			/* of its results: differs if its references come to mean other schemas */
+	bool normalizes;
+	const char *parsed;		/* NULL until proposal_parse() */
+};
+
+/* The caller releases it in any case. */
+bool proposal_read(struct registry_call *call, struct proposal *ret);
+void proposal_release(struct proposal *proposal);
+bool proposal_parse(struct registry_call *call, struct proposal *proposal);
+/* The version that a reference names, or NULL. It sets no outcome. */
+struct registry_version *definition_find_target(const struct registry_state *state, const json_t *reference);
+/* Sets schema->parsed. */
+bool definition_parse_stored(struct registry_call *call, struct registry_schema *schema);
+/* A new JSON string, in the format that the query names. */
+json_t *definition_format(struct registry_call *call, const struct registry_schema *schema);
+/* Appends the reasons why the reader cannot read what the other schema has written. */
+bool proposal_check(struct registry_call *call, const struct proposal *proposal, const struct registry_version *old,
+		    bool is_reader, json_t *reasons);
+
+/* ---- settings.c ---- */
+
+struct compatibility_level {
+	const char *name;
+	bool is_backward, is_forward, is_transitive;
+};
+
+/* Of a subject, or the global one. NULL, without an outcome: it is not set. */
+const struct registry_setting *settings_find(const struct registry_call *call, const char *subject,
+					     enum registry_setting_kind kind);
+/* Those in force for the call's subject. */
+const struct compatibility_level *settings_level(const struct registry_call *call);
+bool settings_normalize(const struct registry_call *call);
+bool settings_is_importing(const struct registry_call *call);
+bool settings_allow_change(struct registry_call *call);
+/* Refuses a new version to which another registry would apply a setting that this one does not have. */
+bool settings_are_supported(struct registry_call *call);
+void route_get_config(struct registry_call *call);
+void route_put_config(struct registry_call *call);
+void route_delete_config(struct registry_call *call);
+void route_get_mode(struct registry_call *call);
+void route_put_mode(struct registry_call *call);
+void route_delete_mode(struct registry_call *call);
+
+/* ---- reads.c ---- */
+
+/* Adds the members that describe a schema. It takes over the text. */
+void call_describe_content(json_t *object, const struct registry_content *content, json_t *text);
+/* A new object with the subject, the version, the id and the schema. */
+json_t *call_describe_version(struct registry_call *call, const struct registry_version *version);
+void route_list_subjects(struct registry_call *call);
+void route_list_versions(struct registry_call *call);
+void route_list_schemas(struct registry_call *call);
+void route_list_referrers(struct registry_call *call);
+void route_get_version(struct registry_call *call);
+void route_get_version_text(struct registry_call *call);
+void route_get_schema(struct registry_call *call);
+void route_get_schema_text(struct registry_call *call);
+void route_list_subjects_of_schema(struct registry_call *call);
+void route_list_versions_of_schema(struct registry_call *call);
+
+/* ---- registration.c ---- */
+
+bool call_check_state_has_room(struct registry_call *call);
+void route_register_schema(struct registry_call *call);
+void route_look_up_schema(struct registry_call *call);
+void route_test_compatibility(struct registry_call *call);
+
+/* ---- deletion.c ---- */
+
+/* A schema that refers to the version, or NULL. with_deleted: also one whose versions are all soft-deleted. */
+const struct registry_schema *registry_find_referrer(const struct registry_version *version, bool with_deleted);
+bool registry_schema_is_live(const struct registry_schema *schema);
+void route_delete_subject(struct registry_call *call);
+void route_delete_version(struct registry_call *call);
+
+#endif

@@ -1,0 +1,292 @@
+/* definitions.c - the questions to moldau-schema (schema/protocol.h), with all that a schema refers to. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/sip.h"
+#include "base/strings.h"
+#include "registry/call_in.h"
+
+#define KEY_BYTES 48
+
+/* ---- references ---- */
+
+struct resolver {
+	const struct registry_state *state;
+	json_t *names;			/* that have been seen */
+	json_t *resolved;		/* as in a definition; NULL: the texts are not needed */
+	struct sip ids;
+	size_t bytes;
+	const json_t *missing;		/* the reference that names no version */
+};
+
+struct registry_version *definition_find_target(const struct registry_state *state, const json_t *reference)
+{
+	return registry_find_version(registry_find_subject(state, json_member_str(reference, "subject").p),
+				     (int32_t)json_integer_value(json_object_get(reference, "version")));
+}
+
+/* The limit on their number also limits the depth, and ends a cycle that an import has made. */
+static bool resolve(struct resolver *r, const json_t *references)
+{
+	for (size_t i = 0; i < json_array_size(references); i++) {
+		const json_t *reference = json_array_get(references, i);
+		const char *name = json_member_str(reference, "name").p;
+		const struct registry_version *target = definition_find_target(r->state, reference);
+
+		if (!target) {
+			r->missing = reference;
+			return false;
+		}
+		if (json_object_get(r->names, name))
+			continue;
+		const struct registry_schema *schema = target->schema;
+
+		json_object_set_new(r->names, name, json_true());
+		sip_more(&r->ids, &schema->id, sizeof schema->id);
+		r->bytes += (size_t)schema->content.text.len;
+		if (json_object_size(r->names) > SCHEMA_REFERENCES_MAX || r->bytes > SCHEMA_TOTAL_BYTES_MAX)
+			return false;
+		if (!resolve(r, schema->content.references))
+			return false;
+		if (r->resolved)
+			json_array_append_new(r->resolved,
+					      json_pack("{ss ss}", "name", name, "schema", schema->content.text.p));
+	}
+	return true;
+}
+
+/* resolved may be NULL. *ret_hash is of the ids that the references name. */
+static bool resolve_content(struct registry_call *call, const struct registry_content *content, json_t *resolved,
+			    uint64_t *ret_hash)
+{
+	struct resolver r = { .state = call->view.state, .names = json_object(), .resolved = resolved,
+			      .ids = sip_begin(&(struct sip_key){ (uint64_t)call->token, 0 }),
+			      .bytes = (size_t)content->text.len };
+	bool is_resolved = resolve(&r, content->references);
+
+	json_decref(r.names);
+	*ret_hash = sip_end(r.ids);
+	if (is_resolved)
+		return true;
+	if (!r.missing)
+		return registry_call_fail(call, REGISTRY_TOO_LARGE,
+					  "A schema can have %d direct and indirect references, and %d MiB with them.",
+					  SCHEMA_REFERENCES_MAX, SCHEMA_TOTAL_BYTES_MAX >> 20);
+	return registry_call_fail(call, REGISTRY_INVALID_SCHEMA,
+				  "Invalid schema: the indirect reference '%s' names a version that is gone.",
+				  json_member_str(r.missing, "name").p);
+}
+
+static json_t *make_definition(struct registry_call *call, const struct registry_content *content, const char *text)
+{
+	json_t *references = json_array();
+	uint64_t unused;
+
+	if (resolve_content(call, content, references, &unused))
+		return json_pack("{ss ss so}", "type", content->type, "schema", text, "references", references);
+	json_decref(references);
+	return NULL;
+}
+
+/* Whoever may read a schema may read its references, so a reference must not open what its author cannot read. */
+static bool check_reference(struct registry_call *call, json_t *reference)
+{
+	const char *name = json_member_str(reference, "subject").p;
+	const struct registry_subject *subject = registry_find_subject(call->view.state, name);
+	int32_t number = (int32_t)json_integer_value(json_object_get(reference, "version"));
+	const struct registry_version *target =
+		number == VERSION_LATEST ? registry_find_latest(subject) : registry_find_version(subject, number);
+	bool is_readable = registry_allows(&call->caller, ACL_READ, name) ||
+			   (target && registry_allows_as_reference(&call->caller, call->view.state, target));
+
+	if (!is_readable)
+		return call_authorize(call, ACL_READ, name);
+	if (!target)
+		return registry_call_fail(call, REGISTRY_INVALID_SCHEMA,
+					  "Invalid schema: its reference '%s' names version %d of the subject '%s', "
+					  "which does not exist. Register that first.",
+					  json_member_str(reference, "name").p, number, name);
+	json_object_set_new(reference, "version", json_integer(target->number));
+	return true;
+}
+
+static bool read_references(struct registry_call *call, struct proposal *proposal)
+{
+	const json_t *given = json_object_get(call->body, "references");
+
+	if (!given || json_is_null(given) || (json_is_array(given) && json_array_size(given) == 0))
+		return true;
+	proposal->given.references = registry_copy_references(given);
+	if (!proposal->given.references)
+		return registry_call_fail(call, REGISTRY_INVALID_SCHEMA,
+					  "Invalid schema: references is a list of objects with name, subject and "
+					  "version.");
+	for (size_t i = 0; i < json_array_size(proposal->given.references); i++)
+		if (!check_reference(call, json_array_get(proposal->given.references, i)))
+			return false;
+	return true;
+}
+
+/* ---- the schema of a request ---- */
+
+static bool read_type(struct registry_call *call, const char **ret)
+{
+	const json_t *given = json_object_get(call->body, "schemaType");
+	struct str type = json_member_str(call->body, "schemaType");
+
+	*ret = type.len > 0 ? type.p : "AVRO";
+	if (!given || json_is_null(given) || type.len == 0)
+		return true;
+	if (str_is(type, "AVRO") || str_is(type, "PROTOBUF") || str_is(type, "JSON"))
+		return true;
+	return registry_call_fail(call, REGISTRY_INVALID_SCHEMA, "Invalid schema type: use AVRO, PROTOBUF or JSON.");
+}
+
+bool proposal_read(struct registry_call *call, struct proposal *ret)
+{
+	static const char *const unsupported[] = { "ruleSet", "metadata", "schemaTagsToAdd", "schemaTagsToRemove",
+						   NULL };
+	const char *member = call_find_member(call->body, unsupported);
+	uint64_t hash;
+
+	*ret = (struct proposal){ .given.text = json_member_str(call->body, "schema"),
+				  .normalizes = call_flag(call, "normalize") || settings_normalize(call) };
+	if (member)
+		return registry_call_fail(call, REGISTRY_INVALID_RULES,
+					  "This registry has no rule sets, metadata or tags. Remove %s.", member);
+	if (ret->given.text.len <= 0)
+		return registry_call_fail(call, REGISTRY_INVALID_SCHEMA,
+					  "Empty schema: send its text as the JSON string \"schema\".");
+	if (ret->given.text.len > SCHEMA_TEXT_BYTES_MAX)
+		return registry_call_fail(call, REGISTRY_TOO_LARGE, "The schema is larger than %d MiB.",
+					  SCHEMA_TEXT_BYTES_MAX >> 20);
+	if (!read_type(call, &ret->given.type) || !read_references(call, ret))
+		return false;
+	if (!resolve_content(call, &ret->given, NULL, &hash))
+		return false;
+	(void)snprintf(ret->key, sizeof ret->key, "%d%" PRIx64, ret->normalizes, hash);
+	return true;
+}
+
+void proposal_release(struct proposal *proposal)
+{
+	json_decref(proposal->given.references);
+}
+
+/* option: a member of the definition that is set to true, or NULL. */
+static bool ask_to_parse(struct registry_call *call, const char *key, const struct registry_content *content,
+			 const char *option)
+{
+	json_t *definition = make_definition(call, content, content->text.p);
+
+	if (!definition)
+		return false;
+	if (option)
+		json_object_set_new(definition, option, json_true());
+	return call_ask(call, key, SCHEMA_PARSE, definition);
+}
+
+bool proposal_parse(struct registry_call *call, struct proposal *proposal)
+{
+	struct call_result result;
+
+	if (!call_find_result(call, proposal->key, &result))
+		return ask_to_parse(call, proposal->key, &proposal->given, proposal->normalizes ? "normalize" : NULL);
+	if (!result.is_done)
+		return registry_call_fail(call, REGISTRY_INVALID_SCHEMA, "Invalid schema: %s", result.text);
+	proposal->parsed = result.text;
+	return true;
+}
+
+static bool ask_to_check(struct registry_call *call, const char *key, const struct proposal *proposal,
+			 const struct registry_schema *old, bool is_reader)
+{
+	json_t *proposed = make_definition(call, &proposal->given, proposal->parsed);
+	json_t *stored = proposed ? make_definition(call, &old->content, old->content.text.p) : NULL;
+
+	if (stored)
+		return call_ask(call, key, SCHEMA_CHECK,
+				json_pack("{so so ss}", "new", proposed, "old", stored, "reader",
+					  is_reader ? "new" : "old"));
+	json_decref(proposed);
+	return false;
+}
+
+bool proposal_check(struct registry_call *call, const struct proposal *proposal, const struct registry_version *old,
+		    bool is_reader, json_t *reasons)
+{
+	struct call_result result;
+	char key[KEY_BYTES];
+
+	(void)snprintf(key, sizeof key, "%s %d %d", proposal->key, old->schema->id, is_reader);
+	if (!call_find_result(call, key, &result))
+		return ask_to_check(call, key, proposal, old->schema, is_reader);
+	json_t *found = result.is_done ? json_loads(result.text, 0, NULL) : NULL;
+	bool is_list = json_is_array(found);
+
+	for (size_t i = 0; i < json_array_size(found); i++) {
+		const char *reason = json_string_value(json_array_get(found, i));
+
+		json_array_append_new(reasons, json_sprintf("%s compatibility with version %d: %s",
+							    is_reader ? "Backward" : "Forward", old->number,
+							    reason ? reason : "?"));
+	}
+	json_decref(found);
+	if (is_list)
+		return true;
+	return registry_call_fail(call, REGISTRY_INVALID_SCHEMA, "The schema cannot be compared with version %d: %s",
+				  old->number, result.text);
+}
+
+/* ---- stored schemas ---- */
+
+/* An import, or another registry, may have left a schema whose references are gone. */
+static bool is_resolvable(const struct registry_call *call, const struct registry_schema *schema)
+{
+	struct resolver r = { .state = call->view.state, .names = json_object() };
+
+	r.bytes = (size_t)schema->content.text.len;
+	bool is_resolved = resolve(&r, schema->content.references);
+
+	json_decref(r.names);
+	return is_resolved;
+}
+
+bool definition_parse_stored(struct registry_call *call, struct registry_schema *schema)
+{
+	struct call_result result;
+	char key[KEY_BYTES];
+
+	if (schema->is_parsed || !is_resolvable(call, schema))
+		return true;
+	(void)snprintf(key, sizeof key, "stored %d", schema->id);
+	if (!call_find_result(call, key, &result))
+		return ask_to_parse(call, key, &schema->content, NULL);
+	schema->is_parsed = true;
+	if (result.is_done && !str_is(schema->content.text, result.text))
+		schema->parsed = mem_strdup(result.text, strlen(result.text));
+	json_object_del(call->results, key);
+	return true;
+}
+
+json_t *definition_format(struct registry_call *call, const struct registry_schema *schema)
+{
+	const char *format = call_parameter(call, "format");
+	struct call_result result;
+	char key[KEY_BYTES];
+
+	/* Clients would get a schema that they cannot parse by itself. */
+	if (str_is_nocase(str_of(format), "resolved") && schema->content.references) {
+		registry_call_fail(call, REGISTRY_NOT_PERMITTED, "This registry does not have format=resolved.");
+		return NULL;
+	}
+	if (!str_is_nocase(str_of(format), "serialized") || strcmp(schema->content.type, "PROTOBUF") != 0)
+		return json_stringn_nocheck(schema->content.text.p, (size_t)schema->content.text.len);
+	(void)snprintf(key, sizeof key, "serialized %d", schema->id);
+	if (!call_find_result(call, key, &result))
+		ask_to_parse(call, key, &schema->content, "serialize");
+	else if (!result.is_done)
+		registry_call_fail(call, REGISTRY_INVALID_SCHEMA, "Schema %d cannot be serialized: %s", schema->id,
+				   result.text);
+	return result.is_done ? json_string(result.text) : NULL;
+}

@@ -1,0 +1,6 @@
+# The schema registry's decisions. src/broker/registry runs them.
+noinst_LIBRARIES += src/registry/libregistry.a
+src_registry_libregistry_a_SOURCES = %D%/access.c %D%/access.h %D%/call.c %D%/call.h %D%/call_in.h %D%/definitions.c \
+	%D%/deletion.c %D%/ids.c %D%/ids.h %D%/reads.c %D%/records.c %D%/registration.c %D%/routes.c %D%/settings.c \
+	%D%/state.c %D%/state.h
+REGISTRY_LIBS = src/registry/libregistry.a $(SCHEMA_LIBS)

@@ -1,0 +1,377 @@
+/* registration.c - looks a schema up in a subject, tests its compatibility, and registers it. */
+#include <stdio.h>
+
+#include "base/minmax.h"
+#include "base/strings.h"
+#include "registry/call_in.h"
+
+/* ---- finding the same schema ---- */
+
+static bool has_same_references(const struct registry_content *a, const struct registry_content *b)
+{
+	if (!a->references || !b->references)
+		return a->references == b->references;
+	return json_equal(a->references, b->references);
+}
+
+/* By what is known so far of the two texts. */
+static bool is_same(const struct registry_schema *schema, const struct proposal *proposal)
+{
+	const struct registry_content *stored = &schema->content;
+	bool has_same_text = !proposal->normalizes && str_eq(stored->text, proposal->given.text);
+
+	if (proposal->parsed && strcmp(stored->text.p, proposal->parsed) == 0)
+		has_same_text = true;
+	if (proposal->parsed && schema->parsed && strcmp(schema->parsed, proposal->parsed) == 0)
+		has_same_text = true;
+	return has_same_text && strcmp(stored->type, proposal->given.type) == 0 &&
+	       has_same_references(stored, &proposal->given);
+}
+
+static const struct registry_version *scan_versions(const struct registry_subject *subject,
+						    const struct proposal *proposal, bool with_deleted)
+{
+	for (int32_t i = subject ? subject->versions_n : 0; i-- > 0;) {
+		const struct registry_version *version = subject->versions[i];
+
+		if ((with_deleted || !version->is_deleted) && is_same(version->schema, proposal))
+			return version;
+	}
+	return NULL;
+}
+
+/*
+ * *ret is NULL if the subject lacks the schema, and the proposal has been parsed then.
+ *
+ * Another registry, or another release, may have stored the same schema in another layout. An application that
+ * registers nothing would stop after a migration, so the stored texts are parsed too before the search gives up.
+ */
+static bool find_in_subject(struct registry_call *call, struct proposal *proposal, bool with_deleted,
+			    const struct registry_version **ret)
+{
+	const struct registry_subject *subject = registry_find_subject(call->view.state, call->subject);
+
+	if ((*ret = scan_versions(subject, proposal, with_deleted)))
+		return true;
+	if (!proposal_parse(call, proposal))
+		return false;
+	if ((*ret = scan_versions(subject, proposal, with_deleted)))
+		return true;
+	for (int32_t i = 0; subject && i < subject->versions_n; i++)
+		if (!definition_parse_stored(call, subject->versions[i]->schema))
+			return false;
+	*ret = scan_versions(subject, proposal, with_deleted);
+	return true;
+}
+
+static void look_up(struct registry_call *call, struct proposal *proposal)
+{
+	bool with_deleted = call_flag(call, "deleted");
+	const struct registry_version *version;
+
+	if (!find_in_subject(call, proposal, with_deleted, &version))
+		return;
+	if (!version) {
+		registry_call_fail(call, REGISTRY_NO_SCHEMA, "Schema not found");
+		return;
+	}
+	json_t *described = call_describe_version(call, version);
+
+	if (described)
+		call_respond(call, described);
+}
+
+void route_look_up_schema(struct registry_call *call)
+{
+	struct proposal proposal;
+
+	if (!call_authorize(call, ACL_READ, call->subject) || !call_find_subject(call, call_flag(call, "deleted")))
+		return;
+	if (proposal_read(call, &proposal))
+		look_up(call, &proposal);
+	proposal_release(&proposal);
+}
+
+/* ---- compatibility ---- */
+
+static bool check_version(struct registry_call *call, const struct proposal *proposal,
+			  const struct registry_version *old, json_t *reasons)
+{
+	const struct compatibility_level *level = settings_level(call);
+
+	if (level->is_backward && !proposal_check(call, proposal, old, true, reasons))
+		return false;
+	return !level->is_forward || proposal_check(call, proposal, old, false, reasons);
+}
+
+/* From the latest version back, until one is incompatible. */
+static bool check_subject(struct registry_call *call, const struct proposal *proposal, json_t *reasons)
+{
+	const struct registry_subject *subject = registry_find_subject(call->view.state, call->subject);
+
+	for (int32_t i = subject ? subject->versions_n : 0; i-- > 0;) {
+		if (subject->versions[i]->is_deleted)
+			continue;
+		if (!check_version(call, proposal, subject->versions[i], reasons))
+			return false;
+		if (json_array_size(reasons) > 0 || !settings_level(call)->is_transitive)
+			break;
+	}
+	return true;
+}
+
+static bool check_named_version(struct registry_call *call, const struct proposal *proposal, json_t *reasons)
+{
+	const struct registry_subject *subject = registry_find_subject(call->view.state, call->subject);
+	int32_t number;
+
+	if (!call_read_version(call, &number))
+		return false;
+	if (number == VERSION_LATEST && !registry_find_latest(subject))
+		return true;
+	const struct registry_version *old =
+		number == VERSION_LATEST ? registry_find_latest(subject) : registry_find_version(subject, number);
+
+	if (!old || old->is_deleted)
+		return registry_call_fail(call, REGISTRY_NO_VERSION, "Version %d not found.", number);
+	return check_version(call, proposal, old, reasons);
+}
+
+void route_test_compatibility(struct registry_call *call)
+{
+	struct proposal proposal;
+
+	if (!call_authorize(call, ACL_READ, call->subject))
+		return;
+	json_t *reasons = json_array();
+
+	if (proposal_read(call, &proposal) && proposal_parse(call, &proposal) &&
+	    (call->selector ? check_named_version : check_subject)(call, &proposal, reasons))
+		call_respond(call, json_pack("{sb sO*}", "is_compatible", json_array_size(reasons) == 0, "messages",
+					     call_flag(call, "verbose") ? reasons : NULL));
+	json_decref(reasons);
+	proposal_release(&proposal);
+}
+
+static bool require_compatibility(struct registry_call *call, const struct proposal *proposal)
+{
+	json_t *reasons = json_array();
+	bool is_checked = check_subject(call, proposal, reasons);
+	struct buf details;
+
+	buf_init(&details, SIZE_MAX / 2);
+	for (size_t i = 0; i < json_array_size(reasons); i++) {
+		buf_put_str(&details, i > 0 ? STR("; ") : STR(""));
+		buf_put_str(&details, str_of(json_string_value(json_array_get(reasons, i))));
+	}
+	bool is_compatible = is_checked && json_array_size(reasons) == 0;
+
+	if (is_checked && !is_compatible)
+		registry_call_fail(call, REGISTRY_INCOMPATIBLE,
+				   "Schema being registered is incompatible with an earlier schema for subject \"%s\", "
+				   "details: [%.*s], compatibility: %s",
+				   call->subject, (int)details.len,
+				   (const char *)details.p, settings_level(call)->name);
+	buf_release(&details);
+	json_decref(reasons);
+	return is_compatible;
+}
+
+/* ---- registering ---- */
+
+struct placement {
+	int32_t id;			/* -1: the registry chooses it */
+	int32_t version;		/* 0: the same */
+};
+
+static bool read_number(struct registry_call *call, const char *name, int32_t none, int32_t *ret)
+{
+	const json_t *given = json_object_get(call->body, name);
+
+	*ret = none;
+	if (!given || json_is_null(given))
+		return true;
+	if (!json_is_integer(given) || json_integer_value(given) > INT32_MAX)
+		return registry_call_fail(call, REGISTRY_INVALID_SCHEMA, "The %s must be an integer below 2^31.", name);
+	*ret = (int32_t)max(json_integer_value(given), (json_int_t)none);
+	return true;
+}
+
+/* Several clients send 0 for "no id". */
+static bool read_placement(struct registry_call *call, struct placement *ret)
+{
+	if (!read_number(call, "id", -1, &ret->id) || !read_number(call, "version", 0, &ret->version))
+		return false;
+	if (ret->id == 0 && !settings_is_importing(call))
+		ret->id = -1;
+	return true;
+}
+
+static bool check_mode(struct registry_call *call, const struct placement *wanted)
+{
+	if (!settings_allow_change(call))
+		return false;
+	if (wanted->id < 0 && settings_is_importing(call))
+		return registry_call_fail(call, REGISTRY_NOT_PERMITTED,
+					  "Subject %s is not in read-write mode. In IMPORT mode, a schema needs an id.",
+					  call->subject);
+	if (wanted->id < 0)
+		return true;
+	if (!settings_is_importing(call))
+		return registry_call_fail(call, REGISTRY_NOT_PERMITTED,
+					  "Subject %s is not in import mode, so the request cannot choose the id.",
+					  call->subject);
+	/* All subjects share the ids, and one import could use them up. */
+	return call_authorize(call, ACL_ALTER_CONFIGS, NULL);
+}
+
+bool call_check_state_has_room(struct registry_call *call)
+{
+	if (call->view.state->bytes < REGISTRY_STATE_BYTES_MAX)
+		return true;
+	return registry_call_fail(call, REGISTRY_NOT_PERMITTED,
+				  "The registry has %d MiB of schemas, which is the limit. Delete some permanently.",
+				  (int)(REGISTRY_STATE_BYTES_MAX >> 20));
+}
+
+static bool check_room(struct registry_call *call, const struct registry_subject *subject)
+{
+	if (!subject || subject->versions_n < REGISTRY_VERSIONS_MAX)
+		return call_check_state_has_room(call);
+	return registry_call_fail(call, REGISTRY_NOT_PERMITTED,
+				  "Subject %s has %d versions, which is the limit. Delete some permanently.",
+				  call->subject, REGISTRY_VERSIONS_MAX);
+}
+
+/* Confluent's registry copies both to each new version, and clients would stop encrypting a field without them. */
+static bool check_inheritance(struct registry_call *call, const struct registry_subject *subject)
+{
+	static const char *const inherited[] = { "ruleSet", "metadata", NULL };
+	const struct registry_version *latest = registry_find_latest(subject);
+	const char *member = latest ? call_find_member(latest->schema->content.extras, inherited) : NULL;
+
+	if (!member)
+		return settings_are_supported(call);
+	return registry_call_fail(call, REGISTRY_INVALID_RULES,
+				  "Version %d of subject %s has a %s, which this registry cannot pass on to a new "
+				  "version. Delete that version first, or use another subject.",
+				  latest->number,
+				  call->subject, member);
+}
+
+static bool check_targets_are_live(struct registry_call *call, const struct proposal *proposal)
+{
+	for (size_t i = 0; i < json_array_size(proposal->given.references); i++) {
+		const json_t *reference = json_array_get(proposal->given.references, i);
+
+		if (definition_find_target(call->view.state, reference)->is_deleted)
+			return registry_call_fail(call, REGISTRY_INVALID_SCHEMA,
+						  "Invalid schema: its reference '%s' names a deleted version.",
+						  json_member_str(reference, "name").p);
+	}
+	return true;
+}
+
+static bool choose_version(struct registry_call *call, const struct registry_subject *subject, struct placement *p)
+{
+	int32_t last = subject && subject->versions_n > 0 ? subject->versions[subject->versions_n - 1]->number : 0;
+
+	if (p->version == 0 && last == INT32_MAX)
+		return registry_call_fail(call, REGISTRY_NOT_PERMITTED, "Subject %s has no version number left.",
+					  call->subject);
+	if (p->version == 0)
+		p->version = last + 1;
+	if (p->id < 0 && p->version - 1 != last)
+		return registry_call_fail(call, REGISTRY_INVALID_SCHEMA,
+					  "Version is not one more than previous version");
+	const struct registry_version *taken = registry_find_version(subject, p->version);
+
+	/* References name versions, so replacing one would change the schemas that refer to it. */
+	if (taken && taken->schema->id != p->id)
+		return registry_call_fail(call, REGISTRY_NOT_PERMITTED, "Version %d of subject %s has another id.",
+					  p->version, call->subject);
+	return true;
+}
+
+/* *content is the proposal's, and becomes the stored one if the id exists. */
+static bool choose_id(struct registry_call *call, const struct proposal *proposal, struct registry_content *content,
+		      struct placement *p)
+{
+	struct registry_state *state = call->view.state;
+	struct registry_schema *schema = p->id < 0 ? registry_find_content(state, content) :
+						     registry_find_schema(state, p->id);
+
+	if (schema && p->id >= 0 && !definition_parse_stored(call, schema))
+		return false;
+	if (schema && !is_same(schema, proposal))
+		return registry_call_fail(call, REGISTRY_NOT_PERMITTED,
+					  "Overwrite new schema with id %d is not permitted.", p->id);
+	if (schema) {
+		p->id = schema->id;
+		*content = schema->content;
+	}
+	if (p->id < 0 && call->next_id > INT32_MAX)
+		return registry_call_fail(call, REGISTRY_STORE_ERROR, "The registry has no id left below 2^31.");
+	if (p->id < 0)
+		p->id = (int32_t)call->next_id;
+	call->next_id = max(call->next_id, (int64_t)p->id + 1);
+	return true;
+}
+
+/* Confluent's registry knows one version for each id in a subject, and would forget the new one with the old. */
+static void remove_deleted_duplicates(struct registry_call *call, const struct registry_subject *subject,
+				      const struct placement *p)
+{
+	for (int32_t i = 0; subject && i < subject->versions_n && subject->versions[i]->number < p->version; i++) {
+		const struct registry_version *old = subject->versions[i];
+
+		if (old->is_deleted && old->schema->id == p->id && !registry_find_referrer(old, true))
+			records_remove_version(call, old);
+	}
+}
+
+static void add_version(struct registry_call *call, struct proposal *proposal, struct placement p)
+{
+	const struct registry_subject *subject = registry_find_subject(call->view.state, call->subject);
+	bool is_import = p.id >= 0;
+
+	if (!check_mode(call, &p) || !check_room(call, subject) || !proposal_parse(call, proposal))
+		return;
+	if (!is_import && !(check_inheritance(call, subject) && check_targets_are_live(call, proposal)))
+		return;
+	if (!is_import && !require_compatibility(call, proposal))
+		return;
+	struct registry_content content = proposal->given;
+
+	content.text = str_of(proposal->parsed);
+	if (!choose_version(call, subject, &p) || !choose_id(call, proposal, &content, &p))
+		return;
+	remove_deleted_duplicates(call, subject, &p);
+	records_put_version(call, p.version, p.id, &content, false);
+	(void)snprintf(call->detail, sizeof call->detail, "version=%d,id=%d", p.version, p.id);
+	call_respond(call, json_pack("{si}", "id", p.id));
+}
+
+static bool is_placed_as_wanted(const struct registry_version *version, const struct placement *wanted)
+{
+	if (wanted->id >= 0 && wanted->id != version->schema->id)
+		return false;
+	return wanted->version == 0 || wanted->version == version->number;
+}
+
+void route_register_schema(struct registry_call *call)
+{
+	const struct registry_version *found;
+	struct placement wanted;
+	struct proposal proposal;
+
+	if (!call_authorize(call, ACL_WRITE, call->subject) || !read_placement(call, &wanted))
+		return;
+	if (proposal_read(call, &proposal) && find_in_subject(call, &proposal, false, &found)) {
+		if (found && is_placed_as_wanted(found, &wanted))
+			call_respond(call, json_pack("{si}", "id", found->schema->id));
+		else
+			add_version(call, &proposal, wanted);
+	}
+	proposal_release(&proposal);
+}

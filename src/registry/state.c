@@ -1,0 +1,457 @@
+/* state.c - see state.h. */
+#include "registry/state.h"
+
+#include "auth/json.h"
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/minmax.h"
+#include "base/search.h"
+#include "base/strings.h"
+#include "base/vector.h"
+
+#define SETTING_BYTES 1024
+
+/* ---- lookups ---- */
+
+struct registry_subject *registry_find_subject(const struct registry_state *state, const char *name)
+{
+	struct smap_node *node = smap_find(&state->subjects, str_of(name));
+
+	return node ? SMAP_OF(node, struct registry_subject, node) : NULL;
+}
+
+static struct str key_of_id(const int32_t *id)
+{
+	return (struct str){ (const char *)id, sizeof *id };
+}
+
+struct registry_schema *registry_find_schema(const struct registry_state *state, int32_t id)
+{
+	struct smap_node *node = smap_find(&state->ids, key_of_id(&id));
+
+	return node ? SMAP_OF(node, struct registry_schema, by_id) : NULL;
+}
+
+/* The type comes first and the text last, and a 0 ends each part. The caller releases the result. */
+static struct buf encode_content(const struct registry_content *content)
+{
+	struct buf key;
+
+	buf_init(&key, SIZE_MAX / 2);
+	buf_put(&key, content->type, strlen(content->type) + 1);
+	if (content->references)
+		json_put(&key, content->references, JSON_COMPACT);
+	if (content->extras)
+		json_put(&key, content->extras, JSON_COMPACT | JSON_SORT_KEYS);
+	buf_u8(&key, 0);
+	buf_put_str(&key, content->text);
+	buf_u8(&key, 0);
+	return key;
+}
+
+struct registry_schema *registry_find_content(const struct registry_state *state,
+					      const struct registry_content *content)
+{
+	struct buf key = encode_content(content);
+	struct smap_node *node = smap_find(&state->contents, str_of_bytes(bytes_of_buf(&key)));
+
+	buf_release(&key);
+	return node ? SMAP_OF(node, struct registry_schema, by_content) : NULL;
+}
+
+static int32_t place_of_version(const struct registry_subject *subject, int32_t number)
+{
+	return lower_bound(i, subject->versions_n, subject->versions[i]->number < number);
+}
+
+struct registry_version *registry_find_version(const struct registry_subject *subject, int32_t number)
+{
+	if (!subject)
+		return NULL;
+	int32_t at = place_of_version(subject, number);
+
+	return at < subject->versions_n && subject->versions[at]->number == number ? subject->versions[at] : NULL;
+}
+
+struct registry_version *registry_find_latest(const struct registry_subject *subject)
+{
+	for (int32_t i = subject ? subject->versions_n : 0; i-- > 0;)
+		if (!subject->versions[i]->is_deleted)
+			return subject->versions[i];
+	return NULL;
+}
+
+bool registry_is_in_context(const char *subject)
+{
+	return str_has_prefix(str_of(subject), STR(":.")) || str_has_prefix(str_of(subject), STR(":*:"));
+}
+
+/* ---- subjects ---- */
+
+static struct registry_subject *open_subject(struct registry_state *state, const char *name)
+{
+	struct registry_subject *subject = registry_find_subject(state, name);
+
+	if (subject)
+		return subject;
+	subject = mem_alloc(sizeof *subject + strlen(name) + 1);
+	memcpy(subject->name, name, strlen(name));
+	smap_add(&state->subjects, &subject->node, str_of(subject->name));
+	return subject;
+}
+
+static void drop_subject_if_unused(struct registry_state *state, struct registry_subject *subject)
+{
+	if (subject->versions_n > 0 || subject->referrers)
+		return;
+	if (subject->settings[REGISTRY_CONFIG].value || subject->settings[REGISTRY_MODE].value)
+		return;
+	smap_del(&state->subjects, &subject->node);
+	mem_free((void *)subject->versions);
+	mem_free(subject);
+}
+
+/* ---- schemas ---- */
+
+/* -1: the member is missing, or no number from 0 to INT32_MAX. */
+static int32_t get_number(const json_t *object, const char *name)
+{
+	const json_t *member = json_object_get(object, name);
+
+	if (!json_is_integer(member) || json_integer_value(member) < 0 || json_integer_value(member) > INT32_MAX)
+		return -1;
+	return (int32_t)json_integer_value(member);
+}
+
+json_t *registry_copy_references(const json_t *given)
+{
+	json_t *copy = json_is_array(given) ? json_array() : NULL;
+
+	for (size_t i = 0; copy && i < json_array_size(given); i++) {
+		const char *name, *subject;
+		json_int_t version;
+
+		if (json_unpack(json_array_get(given, i), "{ss ss sI}", "name", &name, "subject", &subject, "version",
+				&version) != 0 ||
+		    version < -1 || version > INT32_MAX) {
+			json_decref(copy);
+			return NULL;
+		}
+		if (str_has_prefix(str_of(subject), STR(":.:")))	/* the default context */
+			subject += strlen(":.:");
+		json_array_append_new(copy, json_pack("{ss ss sI}", "name", name, "subject", subject, "version",
+						      version));
+	}
+	return copy;
+}
+
+static void link_references(struct registry_state *state, struct registry_schema *schema)
+{
+	size_t n = json_array_size(schema->content.references);
+
+	if (n > 0)
+		vector_resize(schema->references, n);
+	for (size_t i = 0; i < n; i++) {
+		const json_t *given = json_array_get(schema->content.references, i);
+		struct registry_subject *subject = open_subject(state, json_member_str(given, "subject").p);
+		struct registry_reference *reference = &schema->references[i];
+
+		*reference = (struct registry_reference){ subject->referrers, &subject->referrers, schema, subject,
+							  get_number(given, "version") };
+		if (reference->next)
+			reference->next->link = &reference->next;
+		subject->referrers = reference;
+	}
+}
+
+static struct registry_schema *add_schema(struct registry_state *state, int32_t id,
+					  const struct registry_content *content, const struct buf *key)
+{
+	struct registry_schema *schema = mem_alloc(sizeof *schema + key->len);
+	const struct str own_key = { memcpy(schema->key, key->p, key->len), (int32_t)key->len };
+
+	schema->id = id;
+	schema->content = (struct registry_content){
+		.type = schema->key,
+		.text = { schema->key + key->len - 1 - content->text.len, content->text.len },
+		.references = json_incref(content->references),
+		.extras = json_incref(content->extras),
+	};
+	smap_add(&state->ids, &schema->by_id, key_of_id(&schema->id));
+	schema->is_in_contents = !smap_find(&state->contents, own_key);
+	schema->by_content.key = own_key;
+	if (schema->is_in_contents)
+		smap_add(&state->contents, &schema->by_content, own_key);
+	link_references(state, schema);
+	state->bytes += sizeof *schema + key->len;
+	return schema;
+}
+
+static void remove_schema(struct registry_state *state, struct registry_schema *schema)
+{
+	for (size_t i = 0; i < json_array_size(schema->content.references); i++) {
+		struct registry_reference *reference = &schema->references[i];
+
+		*reference->link = reference->next;
+		if (reference->next)
+			reference->next->link = reference->link;
+		drop_subject_if_unused(state, reference->subject);
+	}
+	state->bytes -= sizeof *schema + (uint64_t)schema->by_content.key.len;
+	smap_del(&state->ids, &schema->by_id);
+	if (schema->is_in_contents)
+		smap_del(&state->contents, &schema->by_content);
+	json_decref(schema->content.references);
+	json_decref(schema->content.extras);
+	mem_free(schema->references);
+	mem_free(schema->parsed);
+	mem_free(schema);
+}
+
+/* ---- versions ---- */
+
+static void add_version(struct registry_state *state, struct registry_subject *subject, int32_t number,
+			struct registry_schema *schema, bool is_deleted, struct bytes key)
+{
+	struct registry_version *version = mem_alloc(sizeof *version + (size_t)key.len + 1);
+	int32_t at = place_of_version(subject, number);
+
+	*version = (struct registry_version){ schema->versions, &schema->versions, subject, schema, number,
+					      is_deleted };
+	memcpy(version->key, key.p, (size_t)key.len);
+	if (version->next)
+		version->next->link = &version->next;
+	schema->versions = version;
+	vector_make_room(subject->versions, subject->versions_n, subject->versions_capacity);
+	memmove((void *)(subject->versions + at + 1), (void *)(subject->versions + at),
+		(size_t)(subject->versions_n - at) * sizeof *subject->versions);
+	subject->versions[at] = version;
+	subject->versions_n++;
+	state->versions_n++;
+	state->bytes += sizeof *version + sizeof *subject + (uint64_t)key.len;
+}
+
+/* It may free the subject and the schema too. */
+static void remove_version(struct registry_state *state, struct registry_version *version)
+{
+	struct registry_subject *subject = version->subject;
+	int32_t at = place_of_version(subject, version->number);
+
+	*version->link = version->next;
+	if (version->next)
+		version->next->link = version->link;
+	/* While the subject still has the version, since the schema may refer to that subject. */
+	if (!version->schema->versions)
+		remove_schema(state, version->schema);
+	subject->versions_n--;
+	memmove((void *)(subject->versions + at), (void *)(subject->versions + at + 1),
+		(size_t)(subject->versions_n - at) * sizeof *subject->versions);
+	state->versions_n--;
+	state->bytes -= sizeof *version + sizeof *subject + strlen(version->key);
+	mem_free(version);
+	drop_subject_if_unused(state, subject);
+}
+
+/* ---- records ---- */
+
+struct record {
+	struct bytes raw_key;
+	const json_t *key;
+	const json_t *value;		/* NULL: it is a tombstone */
+	const char *subject;		/* NULL: the key has none */
+};
+
+/* The caller releases the references and the extras, also if the result is false. */
+static bool read_content(const json_t *value, struct registry_content *ret)
+{
+	static const char *const extras[] = { "metadata", "ruleSet" };
+	const json_t *references = json_object_get(value, "references");
+	struct str type = json_member_str(value, "schemaType");
+
+	*ret = (struct registry_content){ .type = type.len > 0 ? type.p : "AVRO",
+					  .text = json_member_str(value, "schema") };
+	for (size_t i = 0; i < sizeof extras / sizeof *extras; i++) {
+		json_t *extra = json_object_get(value, extras[i]);
+
+		if (json_object_size(extra) == 0)
+			continue;
+		if (!ret->extras)
+			ret->extras = json_object();
+		json_object_set(ret->extras, extras[i], extra);
+	}
+	if (json_array_size(references) > 0 && !(ret->references = registry_copy_references(references)))
+		return false;
+	return ret->text.len >= 0;
+}
+
+/* The first schema keeps an id, as in Confluent's registry. A record that replaces the id's only version is no second
+ * schema, because compaction will leave only that record. */
+static bool is_id_taken(const struct registry_schema *schema, const struct buf *key,
+			const struct registry_version *replaced)
+{
+	if (!schema || str_eq(schema->by_content.key, str_of_bytes(bytes_of_buf(key))))
+		return false;
+	return schema->versions != replaced || replaced->next;
+}
+
+static bool put_version(struct registry_state *state, const struct record *r, int32_t number, int32_t id,
+			const struct registry_content *content)
+{
+	struct registry_version *replaced = registry_find_version(registry_find_subject(state, r->subject), number);
+	struct buf key = encode_content(content);
+	bool is_taken = is_id_taken(registry_find_schema(state, id), &key, replaced);
+
+	if (replaced)
+		remove_version(state, replaced);
+	if (!is_taken) {
+		struct registry_schema *schema = registry_find_schema(state, id);
+
+		if (!schema)
+			schema = add_schema(state, id, content, &key);
+		add_version(state, open_subject(state, r->subject), number, schema,
+			    json_is_true(json_object_get(r->value, "deleted")), r->raw_key);
+	}
+	buf_release(&key);
+	return !is_taken;
+}
+
+static bool apply_schema(struct registry_state *state, const struct record *r)
+{
+	int32_t number = get_number(r->key, "version"), id = get_number(r->value, "id");
+	struct registry_content content;
+
+	if (!r->subject || number <= 0)
+		return false;
+	if (!r->value) {
+		struct registry_version *version =
+			registry_find_version(registry_find_subject(state, r->subject), number);
+
+		if (version)
+			remove_version(state, version);
+		return true;
+	}
+	if (id < 0)
+		return false;
+	state->ledger.next_id = max(state->ledger.next_id, (int64_t)id + 1);
+	bool is_applied = read_content(r->value, &content) && put_version(state, r, number, id, &content);
+
+	json_decref(content.references);
+	json_decref(content.extras);
+	return is_applied;
+}
+
+static void clear_setting(struct registry_state *state, struct registry_setting *setting)
+{
+	if (setting->value)
+		state->bytes -= SETTING_BYTES;
+	json_decref(setting->value);
+	mem_free(setting->key);
+	*setting = (struct registry_setting){ 0 };
+}
+
+static bool apply_setting(struct registry_state *state, const struct record *r, enum registry_setting_kind kind)
+{
+	struct registry_subject *subject = r->subject ? open_subject(state, r->subject) : NULL;
+	struct registry_setting *setting = subject ? &subject->settings[kind] : &state->settings[kind];
+
+	clear_setting(state, setting);
+	if (r->value) {
+		setting->value = json_deep_copy(r->value);
+		setting->key = mem_strdup((const char *)r->raw_key.p, (size_t)r->raw_key.len);
+		state->bytes += SETTING_BYTES;
+	}
+	if (subject)
+		drop_subject_if_unused(state, subject);
+	return true;
+}
+
+static bool apply_subject_deletion(struct registry_state *state, const struct record *r)
+{
+	const struct registry_subject *subject = r->subject ? registry_find_subject(state, r->subject) : NULL;
+	int32_t last = get_number(r->value, "version");
+
+	for (int32_t i = 0; subject && i < subject->versions_n && subject->versions[i]->number <= last; i++)
+		subject->versions[i]->is_deleted = true;
+	return true;
+}
+
+/* False: the record is skipped. */
+static bool apply_record(struct registry_state *state, const struct record *r)
+{
+	struct str type = json_member_str(r->key, "keytype");
+
+	/* A context has ids of its own. */
+	if (r->subject && registry_is_in_context(r->subject))
+		return false;
+	if (str_is(type, "SCHEMA"))
+		return apply_schema(state, r);
+	if (str_is(type, "CONFIG"))
+		return apply_setting(state, r, REGISTRY_CONFIG);
+	if (str_is(type, "MODE"))
+		return apply_setting(state, r, REGISTRY_MODE);
+	if (str_is(type, "DELETE_SUBJECT"))
+		return apply_subject_deletion(state, r);
+	/* CLEAR_SUBJECT drops only versions that are deleted already, and comes after their tombstones. */
+	return str_is(type, "NOOP") || str_is(type, "CLEAR_SUBJECT") || str_is(type, "CONTEXT");
+}
+
+void registry_state_apply(struct registry_state *state, int64_t offset, struct bytes key, struct bytes value)
+{
+	if (registry_ledger_apply(&state->ledger, offset, key, value))
+		return;
+	json_t *parsed_key = json_parse_object(str_of_bytes(key), NULL);
+	json_t *parsed_value = value.len >= 0 ? json_parse_object(str_of_bytes(value), NULL) : NULL;
+	struct str subject = json_member_str(parsed_key, "subject");
+	const struct record record = { key, parsed_key, parsed_value, subject.len > 0 ? subject.p : NULL };
+	bool is_readable = parsed_key && (parsed_value || value.len < 0);
+
+	if (!is_readable || !apply_record(state, &record))
+		state->skipped_n++;
+	json_decref(parsed_key);
+	json_decref(parsed_value);
+}
+
+/* ---- life ---- */
+
+struct registry_state *registry_state_new(uint64_t seed)
+{
+	struct registry_state *state = mem_alloc(sizeof *state);
+
+	smap_init(&state->subjects, seed);
+	smap_init(&state->ids, seed);
+	smap_init(&state->contents, seed);
+	state->ledger = REGISTRY_EMPTY_LEDGER;
+	return state;
+}
+
+void registry_state_free(struct registry_state *state)
+{
+	struct smap_node *next;
+
+	if (!state)
+		return;
+	for (struct smap_node *node = smap_each(&state->ids, NULL); node; node = next) {
+		struct registry_schema *schema = SMAP_OF(node, struct registry_schema, by_id);
+
+		next = smap_each(&state->ids, node);
+		for (struct registry_version *version = schema->versions, *after; version; version = after) {
+			after = version->next;
+			remove_version(state, version);
+		}
+	}
+	for (struct smap_node *node = smap_each(&state->subjects, NULL); node; node = next) {
+		struct registry_subject *subject = SMAP_OF(node, struct registry_subject, node);
+
+		next = smap_each(&state->subjects, node);
+		clear_setting(state, &subject->settings[REGISTRY_CONFIG]);
+		clear_setting(state, &subject->settings[REGISTRY_MODE]);
+		drop_subject_if_unused(state, subject);
+	}
+	clear_setting(state, &state->settings[REGISTRY_CONFIG]);
+	clear_setting(state, &state->settings[REGISTRY_MODE]);
+	must(state->subjects.n == 0 && state->contents.n == 0 && state->bytes == 0);
+	smap_release(&state->subjects);
+	smap_release(&state->ids);
+	smap_release(&state->contents);
+	mem_free(state);
+}

@@ -1,0 +1,101 @@
+/*
+ * state.h - the subjects, versions and schemas of a registry, as the records of _schemas give them.
+ *
+ * Only registry_state_apply() changes them, and it takes any bytes, since other programs can write to the topic. A
+ * compacted log gives the same state as the complete one.
+ */
+#ifndef REGISTRY_STATE_H
+#define REGISTRY_STATE_H
+
+#include <jansson.h>
+
+#include "base/buf.h"
+#include "base/str.h"
+#include "group/smap.h"
+#include "registry/ids.h"
+
+struct registry_reference {		/* from a schema to a version, which may not exist */
+	struct registry_reference *next, **link;	/* among the subject's referrers */
+	struct registry_schema *from;
+	struct registry_subject *subject;
+	int32_t version;
+};
+
+/* What makes two schemas the same. */
+struct registry_content {
+	const char *type;
+	struct str text;
+	json_t *references;		/* an array of { name, subject, version }; NULL: there are none */
+	json_t *extras;			/* the metadata and ruleSet that another registry has stored, or NULL */
+};
+
+struct registry_schema {		/* it exists while a version has it */
+	struct smap_node by_id, by_content;
+	int32_t id;
+	bool is_in_contents;		/* false: another id had the same content first */
+	struct registry_content content;
+	struct registry_reference *references;	/* in the order of content.references */
+	struct registry_version *versions;
+	/* Caches, which requests may set. */
+	uint64_t visit;			/* of the last search that reached it */
+	bool is_parsed;
+	char *parsed;			/* what SCHEMA_PARSE makes of the text; NULL: the text itself */
+	char key[];			/* of by_content */
+};
+
+struct registry_version {
+	struct registry_version *next, **link;	/* among the schema's versions */
+	struct registry_subject *subject;
+	struct registry_schema *schema;
+	int32_t number;
+	bool is_deleted;
+	char key[];			/* of its record, as it was written: compaction compares the bytes */
+};
+
+enum registry_setting_kind { REGISTRY_CONFIG, REGISTRY_MODE, REGISTRY_SETTING_KINDS };
+
+struct registry_setting {
+	json_t *value;			/* of its record; NULL: it is not set */
+	char *key;
+};
+
+struct registry_subject {		/* it exists while it has versions, settings or referrers */
+	struct smap_node node;
+	struct registry_version **versions;	/* ascending */
+	int32_t versions_n, versions_capacity;
+	struct registry_setting settings[REGISTRY_SETTING_KINDS];
+	struct registry_reference *referrers;
+	char name[];
+};
+
+struct registry_state {
+	struct smap subjects, ids, contents;
+	struct registry_setting settings[REGISTRY_SETTING_KINDS];	/* the global ones */
+	struct registry_ledger ledger;
+	uint64_t bytes;			/* of memory for schemas and versions, roughly */
+	uint64_t versions_n;
+	uint64_t skipped_n;		/* records that are malformed, in a context, or give a second schema an id */
+	uint64_t visits;
+};
+
+/* The seed is a secret, because clients choose the names. */
+struct registry_state *registry_state_new(uint64_t seed);
+void registry_state_free(struct registry_state *state);
+/* A null value is a tombstone. */
+void registry_state_apply(struct registry_state *state, int64_t offset, struct bytes key, struct bytes value);
+
+/* These return NULL if there is none. All but the last also find what is soft-deleted. */
+struct registry_subject *registry_find_subject(const struct registry_state *state, const char *name);
+struct registry_schema *registry_find_schema(const struct registry_state *state, int32_t id);
+struct registry_schema *registry_find_content(const struct registry_state *state,
+					      const struct registry_content *content);
+/* subject may be NULL. */
+struct registry_version *registry_find_version(const struct registry_subject *subject, int32_t number);
+struct registry_version *registry_find_latest(const struct registry_subject *subject);
+
+/* A new array in the form of content.references. NULL: `given` is not an array of references. */
+json_t *registry_copy_references(const json_t *given);
+/* Confluent writes a subject of another context as ":.CONTEXT:NAME". */
+bool registry_is_in_context(const char *subject);
+
+#endif

@@ -1,0 +1,116 @@
+"""Who may use the schema registry, and for what."""
+import json
+
+import pytest
+
+from harness import secured
+from harness.broker_registry import Registry, basic, listeners, record
+
+PASSWORD = "a:long password"
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    yield from secured.serve(settings=listeners() | {"super.users": "User:admin;User:root"})
+
+
+def log_in(cluster, authorization=None, certificate=None):
+    return Registry(cluster.brokers[1], authorization, cluster.ca.context(certificate))
+
+
+def allow(cluster, name, operation, topic):
+    cluster.moldau("acls", "add", "--allow-principal", f"User:{name}", "--operation", operation, "--topic", topic)
+
+
+def user(cluster, name, **topics):
+    """A new SCRAM user, with an operation on each topic."""
+    cluster.moldau("users", "set", name, "--password-file", secured.write_private(f"{cluster.dir}/password", PASSWORD))
+    for topic, operation in topics.items():
+        allow(cluster, name, operation, topic)
+    return log_in(cluster, basic(name, PASSWORD))
+
+
+@pytest.fixture(scope="module")
+def root(cluster):
+    return user(cluster, "root")
+
+
+def test_nobody_gets_in_without_a_valid_login(cluster, root):
+    assert root.get("/") == {}
+    for authorization in (None, basic("root", "wrong"), basic("nobody", PASSWORD), basic("", ""), "Basic !!!", "Basic",
+                          "Bearer a.b.c", "Bearer abc", "Digest x"):
+        assert log_in(cluster, authorization).error("GET", "/subjects") == 401
+    assert "principal=User:nobody address=127.0.0.1 action=Login resource=SchemaRegistry" in cluster.log()
+
+
+def test_a_remembered_password_ends_with_its_user(cluster):
+    registry = user(cluster, "leaver")
+    assert registry.get("/") == registry.get("/") == {}
+    cluster.moldau("users", "delete", "leaver")
+    assert registry.error("GET", "/") == 401
+
+
+def test_a_certificate_and_a_token_log_in(cluster):
+    allow(cluster, "billing", "Write", "bills")
+    by_certificate = log_in(cluster, certificate=cluster.ca.issue("billing", "/OU=Services/CN=Billing"))
+    by_token = log_in(cluster, f"Bearer {cluster.issuer.token('billing')}")
+    for registry in by_certificate, by_token:
+        assert registry.register("bills-value", record("bill")) > 0
+        assert registry.error("POST", "/subjects/other-value/versions", {"schema": '"int"'}) == 40301
+
+
+def test_the_acls_of_a_topic_cover_its_subjects(cluster, root):
+    writer, reader = user(cluster, "writer", orders="Write"), user(cluster, "reader", orders="Read")
+    outsider = user(cluster, "outsider", orders="Describe")
+    secret = root.register("orders-eu-value", record("secret"))
+    number = writer.register("orders-value", record("a"))
+    writer.register("orders-com.example.Order", record("a"))
+    for registry in writer, reader:
+        assert registry.get(f"/schemas/ids/{number}")["schema"] == record("a")
+        assert registry.get("/subjects?subjectPrefix=orders") == ["orders-com.example.Order", "orders-value"]
+        assert registry.error("GET", f"/schemas/ids/{secret}") == 40301
+        assert registry.error("DELETE", "/subjects/orders-value") == 40301
+        for path in "/config", "/config/orders-value":
+            assert registry.error("PUT", path, {"compatibility": "NONE"}) == 40301
+        assert registry.error("PUT", "/mode/orders-value", {"mode": "IMPORT"}) == 40301
+    assert reader.error("POST", "/subjects/orders-value/versions", {"schema": record("a", "b?")}) == 40301
+
+    assert outsider.get("/subjects?subjectPrefix=orders") == outsider.get("/schemas?subjectPrefix=orders") == []
+    for path in (f"/schemas/ids/{number}", f"/schemas/ids/{number}/subjects", "/subjects/orders-value/versions",
+                 "/subjects/orders-value/versions/1", "/subjects/orders-value/versions/9/schema",
+                 "/subjects/absent-value/versions/1", "/config/orders-value"):
+        assert outsider.error("GET", path) == 40301
+    for path in "/subjects/orders-value", "/compatibility/subjects/orders-value/versions/1":
+        assert outsider.error("POST", path, {"schema": record("a")}) == 40301
+
+    allow(cluster, "writer", "Delete", "orders")
+    assert writer.ok("DELETE", "/subjects/orders-value") == [1]
+    for line in (f"action=RegisterSchema resource=Subject:orders-value detail=version=1,id={number} result=OK",
+                 "action=DeleteSubject resource=Subject:orders-value result=TOPIC_AUTHORIZATION_FAILED",
+                 "action=DeleteSubject resource=Subject:orders-value detail=permanent=false result=OK"):
+        assert f"principal=User:writer address=127.0.0.1 {line}" in cluster.log()
+
+
+def test_a_reference_is_read_with_its_schema_and_opens_nothing_else(cluster, root):
+    author, consumer = user(cluster, "author", parcels="Write"), user(cluster, "consumer", parcels="Read")
+    root.register("places-value", record("street", name="Place"))
+    root.register("places-value", record("street", "secret?", name="Place"))
+    root.register("Shared", record("a", name="Shared"))
+    parcel = json.dumps({"type": "record", "name": "Parcel", "fields": [{"name": "to", "type": "Place"}]})
+    references = [{"name": "Place", "subject": "places-value", "version": 1}]
+    assert author.error("POST", "/subjects/parcels-value/versions",
+                        {"schema": parcel, "references": references}) == 40301
+    assert consumer.error("GET", "/subjects/places-value/versions/1") == 40301
+    root.register("parcels-value", parcel, references=references)
+    assert consumer.get("/subjects/places-value/versions/1")["version"] == 1
+    assert consumer.error("GET", "/subjects/places-value/versions/2") == 40301
+    assert consumer.get("/subjects/Shared/versions") == [1]
+    assert author.error("POST", "/subjects/Shared/versions", {"schema": record("a", "b?", name="Shared")}) == 40301
+
+
+def test_choosing_an_id_takes_a_permission_on_the_whole_registry(cluster):
+    owner = user(cluster, "owner", owned="All")
+    owner.ok("PUT", "/mode/owned-value", {"mode": "IMPORT"})
+    assert owner.error("POST", "/subjects/owned-value/versions", {"schema": '"int"', "id": 2**31 - 1}) == 40301
+    allow(cluster, "owner", "AlterConfigs", "_schemas")
+    assert owner.register("owned-value", '"int"', id=500) == 500
