@@ -24,8 +24,8 @@
  * texts and their references are equal. Parsing such a text again gives the same text. A Protobuf schema or reference
  * may be a serialized FileDescriptorProto in base64; the result is always the text of a .proto file. With `serialize`
  * (a boolean; only for Protobuf), the result is that base64 instead. The request fails if the schema is not valid or
- * exceeds a limit below. `lenient` (a boolean) accepts Avro names and defaults that are not valid, as Confluent does
- * for lookups and imports, because its earlier releases have stored such schemas.
+ * exceeds a limit below. `lenient` (a boolean) accepts Avro names and defaults and JSON Schema keywords that are not
+ * valid. It is for lookups and imports, because other registries have stored such schemas.
  *
  * SCHEMA_CHECK takes { new: definition, old: definition, reader: "new" or "old" }: "new" asks for backward
  * compatibility, and "old" for forward compatibility. The result is a JSON array of at most SCHEMA_MESSAGES_MAX

@@ -161,15 +161,32 @@ static bool check_members(struct conversion *c, const struct type *type, bool is
 	return true;
 }
 
-static bool check_type(struct conversion *c, const struct type *type, bool is_lenient)
+static bool check_type_names(struct conversion *c, const struct type *type, bool is_lenient)
 {
-	if (avro_is_named(type) && !check_aliases(c, type->schema))
+	const json_t *aliases = json_object_get(type->schema, "aliases");
+
+	if (!check_aliases(c, type->schema))
 		return false;
-	if (avro_is_named(type) && avro_is_primitive_name(type->name))
+	if (avro_is_primitive_name(type->name))
 		return format_fail(c, "a primitive type has this name");
-	for (struct str rest = str_of(type->name); !is_lenient && rest.len >= 0;)
+	if (is_lenient)
+		return true;
+	for (struct str rest = str_of(type->name); rest.len >= 0;)
 		if (!check_name(c, str_next_field(&rest, '.'), str_of(type->name)))
 			return false;
+	for (size_t i = 0; i < json_array_size(aliases); i++) {
+		const char *alias = json_string_value(json_array_get(aliases, i));
+
+		if (!check_name(c, str_of(avro_get_simple_name(alias)), str_of(alias)))
+			return false;
+	}
+	return true;
+}
+
+static bool check_type(struct conversion *c, const struct type *type, bool is_lenient)
+{
+	if (avro_is_named(type) && !check_type_names(c, type, is_lenient))
+		return false;
 	if (type->kind != AVRO_RECORD && type->kind != AVRO_ENUM && type->kind != AVRO_UNION)
 		return true;
 	json_t *seen = json_object();

@@ -125,13 +125,30 @@ static struct type *find_named(struct parser *p, const char *name, const char *e
 	return type;
 }
 
+/* For two definitions of one full name, which they may spell differently. */
+static bool is_same_definition(const json_t *a, const json_t *b)
+{
+	static const char *const ignored[] = { "name", "namespace", "doc", "aliases" };
+	json_t *first = json_copy((json_t *)a), *second = json_copy((json_t *)b);
+
+	for (size_t i = 0; i < sizeof ignored / sizeof ignored[0]; i++) {
+		json_object_del(first, ignored[i]);
+		json_object_del(second, ignored[i]);
+	}
+	bool is_same = exact_json_equal(first, second);
+
+	json_decref(first);
+	json_decref(second);
+	return is_same;
+}
+
 /* Returns the type that the schema defines. If it has a `schema` already, the same definition came earlier. */
 static struct type *define_name(struct parser *p, const json_t *schema, const char *name, const char *enclosing)
 {
 	json_t *full = avro_qualify_name(name, json_string_value(json_object_get(schema, "namespace")), enclosing);
 	struct type *type = get_declared(p, json_string_value(full));
 
-	if (type && type->schema && !exact_json_equal((json_t *)type->schema, (json_t *)schema)) {
+	if (type && type->schema && !is_same_definition(type->schema, schema)) {
 		if (!p->is_in_reference)
 			(void)snprintf(p->out->flaw, sizeof p->out->flaw, "the type %.200s is defined twice",
 				       type->name);

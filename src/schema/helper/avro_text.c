@@ -13,7 +13,7 @@
 struct printer {
 	struct conversion *c;
 	bool is_normalized;
-	json_t *defined;		/* the full names that have been written */
+	json_t *defined;		/* the full names that have been written, or that a reference defines */
 };
 
 /* The attributes that Java interprets or drops. It keeps all others in their order. */
@@ -34,6 +34,17 @@ static json_t *new_relative_name(const char *full_name, const char *enclosing)
 	bool is_local = str_eq(get_namespace(full_name), get_namespace(enclosing));
 
 	return json_string(is_local && !avro_is_kind_name(simple) ? simple : full_name);
+}
+
+/* A type of the null namespace needs a leading dot where the enclosing namespace has a type of the same name. */
+static json_t *new_reference(const struct printer *p, const char *full_name, const char *enclosing)
+{
+	json_t *namesake = avro_qualify_name(full_name, NULL, enclosing);
+	bool is_hidden = strcmp(json_string_value(namesake), full_name) != 0 &&
+			 json_object_get(p->defined, json_string_value(namesake));
+
+	json_decref(namesake);
+	return is_hidden ? json_sprintf(".%s", full_name) : new_relative_name(full_name, enclosing);
 }
 
 static void copy_string(json_t *to, const json_t *from, const char *name)
@@ -112,8 +123,8 @@ static json_t *print_named(const struct printer *p, const struct type *type, con
 {
 	const struct str space = get_namespace(type->name);
 
-	if (type->is_referenced || json_object_get(p->defined, type->name))
-		return new_relative_name(type->name, enclosing);
+	if (json_object_get(p->defined, type->name))
+		return new_reference(p, type->name, enclosing);
 	json_t *out = json_pack("{s:O, s:s}", "type", json_object_get(type->schema, "type"), "name",
 				avro_get_simple_name(type->name));
 
@@ -179,6 +190,10 @@ bool store_avro(json_t *definition, const struct stored_form *form, struct conve
 
 	if (is_valid) {
 		const struct printer p = { c, form->is_normalized, json_object() };
+
+		for (size_t i = 0; i < schema.types_n; i++)
+			if (schema.types[i]->is_referenced && avro_is_named(schema.types[i]))
+				json_object_set_new(p.defined, schema.types[i]->name, json_true());
 		json_t *text = print_type(&p, schema.root, "");
 
 		exact_json_append(text, c->out);

@@ -208,42 +208,45 @@ static bool may_be_written(const struct pair *p, json_t *value)
 	return true;
 }
 
-static bool report_value(struct compat *k, const json_t *value)
+static struct str print_value(const json_t *value, struct buf *scratch)
 {
-	struct buf text;
-
-	buf_init(&text, SCHEMA_PAYLOAD_BYTES_MAX);
-	exact_json_append(value, &text);
-	compat_report(k, json_is_null(value) || json_is_boolean(value) ? "TYPE_NARROWED" : "ENUM_ARRAY_NARROWED",
-		      "the %s schema does not allow the %s schema's value %.*s", k->reader, k->writer, (int)text.len,
-		      (const char *)text.p);
-	buf_release(&text);
-	return false;
+	buf_reset(scratch);
+	exact_json_append(value, scratch);
+	return str_of_bytes(bytes_of_buf(scratch));
 }
 
-/* The strings of the reader's own "enum" are looked up in a set, since the validator would search the list for each. */
+/* The reader's own "enum" is also kept as a set of texts, since the validator would search the list for each value. */
 static bool covers_values(const struct pair *p, const json_t *values)
 {
-	json_t *strings = json_object(), *unlisted = json_copy(p->reader), *value;
+	json_t *listed = json_object(), *without_list = json_copy(p->reader), *value;
+	struct compat *k = p->check->k;
 	bool is_compatible = true;
+	struct buf scratch;
 	size_t i;
 
-	json_array_foreach(json_object_get(p->reader, "enum"), i, value)
-		if (json_is_string(value))
-			json_object_setn_new(strings, json_string_value(value), json_string_length(value), json_true());
-	json_object_del(unlisted, "enum");
-	for (i = 0; i < json_array_size(values) && compat_continues(p->check->k, is_compatible); i++) {
-		value = json_array_get(values, i);
-		bool is_listed = json_object_getn(strings, json_string_value(value), json_string_length(value)) != NULL;
+	buf_init(&scratch, SCHEMA_PAYLOAD_BYTES_MAX);
+	json_array_foreach(json_object_get(p->reader, "enum"), i, value) {
+		const struct str text = print_value(value, &scratch);
 
-		if ((get_type_of(value) & p->facts->types) != 0 &&
-		    json_schema_validate(p->check->reader_documents, is_listed ? unlisted : p->reader, value) !=
-			    VERDICT_YES &&
-		    may_be_written(p, value))
-			is_compatible = report_value(p->check->k, value);
+		json_object_setn_new(listed, text.p, (size_t)text.len, json_true());
 	}
-	json_decref(strings);
-	json_decref(unlisted);
+	json_object_del(without_list, "enum");
+	for (i = 0; i < json_array_size(values) && compat_continues(k, is_compatible); i++) {
+		value = json_array_get(values, i);
+		const struct str text = print_value(value, &scratch);
+		json_t *reader = json_object_getn(listed, text.p, (size_t)text.len) ? without_list : p->reader;
+
+		if (!(get_type_of(value) & p->facts->types) ||
+		    json_schema_validate(p->check->reader_documents, reader, value) == VERDICT_YES)
+			continue;
+		if (may_be_written(p, value))
+			is_compatible = compat_report(k, json_is_null(value) ? "TYPE_NARROWED" : "ENUM_ARRAY_NARROWED",
+						      "the %s schema does not allow the %s schema's value %.*s",
+						      k->reader, k->writer, (int)text.len, text.p);
+	}
+	buf_release(&scratch);
+	json_decref(listed);
+	json_decref(without_list);
 	return is_compatible;
 }
 

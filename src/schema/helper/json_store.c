@@ -138,7 +138,7 @@ static bool check_schema(struct conversion *c, json_t *documents, json_t *schema
 bool store_json(json_t *definition, const struct stored_form *form, struct conversion *c)
 {
 	json_t *documents = json_references_load(definition, c);
-	bool is_valid = documents && check_schema(c, documents, json_object_get(documents, ""));
+	bool is_valid = documents && (form->is_lenient || check_schema(c, documents, json_object_get(documents, "")));
 
 	json_decref(documents);
 	if (!is_valid)

@@ -209,24 +209,29 @@ bool compare_declared(struct compat *k, const pb::Descriptor *reader, const pb::
 
 /* NOLINTEND(misc-no-recursion) */
 
+bool compare_files(struct compat *k, const pb::FileDescriptor *reader, const pb::FileDescriptor *writer)
+{
+	bool is_compatible = true;
+
+	if (reader->package() != writer->package())
+		is_compatible = compat_report(k, "PACKAGE_CHANGED",
+					      "the package is \"%s\" in the %s schema, and \"%s\" in the %s schema",
+					      string(reader->package()).c_str(), k->reader,
+					      string(writer->package()).c_str(), k->writer);
+	for (int i = 0; i < writer->message_type_count(); i++)
+		is_compatible &= compare_declared(k, reader->FindMessageTypeByName(writer->message_type(i)->name()),
+						  writer->message_type(i));
+	return is_compatible;
+}
+
 } // namespace
 
 bool compare_protobuf(json_t *reader, json_t *writer, struct compat *k, bool *ret)
 {
-	pb::DescriptorPool reader_pool, writer_pool;
-	const pb::FileDescriptor *read_as = protobuf_add_definition(&reader_pool, reader, k->c, nullptr);
-	const pb::FileDescriptor *written_as = read_as ? protobuf_add_definition(&writer_pool, writer, k->c, nullptr) :
-							 nullptr;
+	google::protobuf::DescriptorPool reader_pool, writer_pool;
+	const auto *read_as = protobuf_add_definition(&reader_pool, reader, k->c, nullptr);
+	const auto *written_as = read_as ? protobuf_add_definition(&writer_pool, writer, k->c, nullptr) : nullptr;
 
-	if (!written_as)
-		return false;
-	*ret = read_as->package() == written_as->package() ||
-	       compat_report(k, "PACKAGE_CHANGED",
-			     "the package is \"%s\" in the %s schema, and \"%s\" in the %s schema",
-			     string(read_as->package()).c_str(), k->reader, string(written_as->package()).c_str(),
-			     k->writer);
-	for (int i = 0; i < written_as->message_type_count(); i++)
-		*ret &= compare_declared(k, read_as->FindMessageTypeByName(written_as->message_type(i)->name()),
-					 written_as->message_type(i));
-	return true;
+	*ret = written_as && compare_files(k, read_as, written_as);
+	return written_as != nullptr;
 }

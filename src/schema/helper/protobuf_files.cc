@@ -78,10 +78,42 @@ void remove_custom_options(pb::Message *message)
 	}
 }
 
+/*
+ * Confluent's registry writes a map as a message with "option map_entry", which the parser of later releases of
+ * libprotobuf refuses. So the option gets another name of the same length while it is parsed. No string can contain the
+ * start of a line.
+ */
+std::string hide_map_entries(std::string text)
+{
+	const std::string option = "option map_entry";
+
+	for (size_t at = text.find(option); at != std::string::npos; at = text.find(option, at + 1)) {
+		size_t before = at > 0 ? text.find_last_not_of(' ', at - 1) : std::string::npos;
+
+		if (before != std::string::npos && text[before] == '\n' && text[at + option.size()] == ' ')
+			text.replace(at, option.size(), "option MAP_ENTRY");
+	}
+	return text;
+}
+
+void restore_map_entries(pb::RepeatedPtrField<pb::DescriptorProto> *messages)
+{
+	for (pb::DescriptorProto &message : *messages) {
+		restore_map_entries(message.mutable_nested_type());
+		for (int i = 0; i < message.options().uninterpreted_option_size(); i++) {
+			auto *name = message.mutable_options()->mutable_uninterpreted_option(i)->mutable_name(0);
+
+			if (!name->is_extension() && name->name_part() == "MAP_ENTRY")
+				name->set_name_part("map_entry");
+		}
+	}
+}
+
 /* A registry has a schema as source text, or as a FileDescriptorProto in base64. */
 bool parse_file(const std::string &text, protobuf_source *ret, first_error *error)
 {
-	pb::io::ArrayInputStream input(text.data(), static_cast<int>(text.size()));
+	const std::string parsable = hide_map_entries(text);
+	pb::io::ArrayInputStream input(parsable.data(), static_cast<int>(parsable.size()));
 	pb::io::Tokenizer tokenizer(&input, error);
 	pb::compiler::Parser parser;
 	std::string binary;
@@ -92,7 +124,10 @@ bool parse_file(const std::string &text, protobuf_source *ret, first_error *erro
 		return true;
 	ret->file.Clear();
 	parser.RecordErrorsTo(error);
-	return parser.Parse(&tokenizer, &ret->file);
+	if (!parser.Parse(&tokenizer, &ret->file))
+		return false;
+	restore_map_entries(ret->file.mutable_message_type());
+	return true;
 }
 
 /* The files of google/protobuf are those of libprotobuf, even if a reference has the same name. */
@@ -144,10 +179,11 @@ std::string remove_missing_imports(pb::DescriptorPool *pool, pb::FileDescriptorP
 
 } // namespace
 
-const pb::FileDescriptor *protobuf_add_file(pb::DescriptorPool *pool, const std::string &name, const std::string &text,
-					    struct conversion *c, protobuf_source *ret_source)
+const google::protobuf::FileDescriptor *protobuf_add_file(google::protobuf::DescriptorPool *pool,
+							  const std::string &name, const std::string &text,
+							  struct conversion *c, protobuf_source *ret_source)
 {
-	const pb::FileDescriptor *built = find_file(pool, name);
+	const auto *built = find_file(pool, name);
 	protobuf_source source;
 	first_error error, ignored;
 	std::string missing;
@@ -158,7 +194,10 @@ const pb::FileDescriptor *protobuf_add_file(pb::DescriptorPool *pool, const std:
 		if (ret_source)
 			*ret_source = source;
 		missing = remove_missing_imports(pool, &source.file, c);
-		built = ret_source ? pool->BuildFileCollectingErrors(source.file, &ignored) : nullptr;
+		if (ret_source) {
+			built = pool->BuildFileCollectingErrors(source.file, &ignored);
+			ret_source->has_known_options = built != nullptr;
+		}
 		if (!built) {
 			remove_custom_options(&source.file);
 			built = pool->BuildFileCollectingErrors(source.file, &error);
@@ -179,15 +218,16 @@ std::string protobuf_get_text(const json_t *object, const char *key)
 	return text ? text : "";
 }
 
-const pb::FileDescriptor *protobuf_add_definition(pb::DescriptorPool *pool, const json_t *definition,
-						  struct conversion *c, protobuf_source *ret_source)
+const google::protobuf::FileDescriptor *protobuf_add_definition(google::protobuf::DescriptorPool *pool,
+								const json_t *definition, struct conversion *c,
+								protobuf_source *ret_source)
 {
 	const json_t *references = json_object_get(definition, "references");
 
 #if HAS_ABSEIL
 	absl::SetMinLogLevel(absl::LogSeverityAtLeast::kInfinity);
 #else
-	pb::SetLogHandler(nullptr);
+	google::protobuf::SetLogHandler(nullptr);
 #endif
 	for (size_t i = 0; i < json_array_size(references); i++) {
 		const json_t *reference = json_array_get(references, i);

@@ -32,6 +32,7 @@ struct printer {
 	protobuf_source source;
 	pb::DynamicMessageFactory factory;
 	bool is_normalized = false;
+	string stray_group;		/* the name of a group whose message is declared elsewhere */
 };
 
 /* The messages that a file or a message declares, among which are those of its maps and groups. */
@@ -233,8 +234,10 @@ template <typename Type> string name_type(const printer &p, const string &writte
 	return p.is_normalized ? "." + string(linked->full_name()) : written;
 }
 
-string name_field_type(const printer &p, const field_proto &field, const pb::FieldDescriptor *linked)
+string name_field_type(printer &p, const field_proto &field, const pb::FieldDescriptor *linked)
 {
+	if (linked->type() == pb::FieldDescriptor::TYPE_GROUP)
+		p.stray_group = string(linked->full_name());
 	if (linked->message_type())
 		return name_type(p, field.type_name(), linked->message_type());
 	if (linked->enum_type())
@@ -302,7 +305,8 @@ string print_messages(printer &p, scope &s, size_t end)
 int find_inline(const scope &s, const pb::FieldDescriptor *field)
 {
 	const pb::Descriptor *type = field->message_type();
-	size_t index = type ? static_cast<size_t>(type->index()) : SIZE_MAX;
+	bool can_declare = field->is_map() || field->type() == pb::FieldDescriptor::TYPE_GROUP;
+	size_t index = can_declare ? static_cast<size_t>(type->index()) : SIZE_MAX;
 
 	return index < s.linked.size() && s.linked[index] == type && s.is_inline[index] ? type->index() : -1;
 }
@@ -501,18 +505,32 @@ string print_file(printer &p, const pb::FileDescriptor *linked)
 string serialize_file(const pb::FileDescriptor *linked)
 {
 	pb::FileDescriptorProto file;
-	string text;
 
 	linked->CopyTo(&file);
 	file.set_name("default");	/* as in Confluent's registry */
-	protobuf_strings::Base64Escape(file.SerializeAsString(), &text);
+#if HAS_ABSEIL
+	return absl::Base64Escape(file.SerializeAsString());
+#else
+	string text;
+
+	pb::Base64Escape(file.SerializeAsString(), &text);
 	return text;
+#endif
 }
 
-} // namespace
+/* One option can be spelled in several ways, of which its encoding keeps no trace. The imports stay as written. */
+void encode_options(printer &p, const pb::FileDescriptor *linked)
+{
+	pb::FileDescriptorProto file;
 
-/* NOLINTNEXTLINE(misc-no-recursion): once, for the text of a descriptor */
-bool store_protobuf(json_t *definition, const struct stored_form *form, struct conversion *c)
+	linked->CopyTo(&file);
+	file.mutable_dependency()->Swap(p.source.file.mutable_dependency());
+	file.mutable_public_dependency()->Swap(p.source.file.mutable_public_dependency());
+	p.source.file.Swap(&file);
+	p.source.is_descriptor = true;
+}
+
+bool convert(const json_t *definition, const struct stored_form *form, struct conversion *c, string *ret)
 {
 	printer p;
 	const pb::FileDescriptor *linked = protobuf_add_definition(&p.pool, definition, c, &p.source);
@@ -522,14 +540,28 @@ bool store_protobuf(json_t *definition, const struct stored_form *form, struct c
 	if (p.source.file.syntax() == "editions")
 		return format_fail(c, "Protobuf editions are not supported; use the syntax proto2 or proto3");
 	p.is_normalized = form->is_normalized;
-	const string text = form->is_serialized ? serialize_file(linked) : print_file(p, linked);
+	if (p.is_normalized && p.source.has_known_options)
+		encode_options(p, linked);
+	*ret = form->is_serialized ? serialize_file(linked) : print_file(p, linked);
+	return p.stray_group.empty() ||
+	       format_fail(c, "%.200s is a group that no .proto file can declare", p.stray_group.c_str());
+}
 
-	if (form->is_serialized || !p.source.is_descriptor) {
-		buf_put(c->out, text.data(), text.size());
-		return true;
+} // namespace
+
+bool store_protobuf(json_t *definition, const struct stored_form *form, struct conversion *c)
+{
+	string text;
+
+	if (!convert(definition, form, c, &text))
+		return false;
+	/* A descriptor can say what no text can. Converting the text again proves that the stored schema is usable. */
+	if (!form->is_serialized && text != protobuf_get_text(definition, "schema")) {
+		if (json_object_set_new(definition, "schema", json_stringn(text.data(), text.size())) != 0)
+			return format_fail(c, "it has a name or a default that is not UTF-8");
+		if (!convert(definition, form, c, &text))
+			return false;
 	}
-	/* A descriptor can say what no text can. Parsing its text proves that the stored schema is usable. */
-	if (json_object_set_new(definition, "schema", json_stringn(text.data(), text.size())) != 0)
-		return format_fail(c, "the descriptor has a name or a default that is not UTF-8");
-	return store_protobuf(definition, form, c);
+	buf_put(c->out, text.data(), text.size());
+	return true;
 }

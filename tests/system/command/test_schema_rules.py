@@ -65,6 +65,12 @@ def test_a_referenced_avro_type_stays_a_name(process):
     assert store(process, "AVRO", ["null", "a.R"], {"a.R": record(namespace="a")}) == '["null","a.R"]'
 
 
+def test_a_type_of_the_null_namespace_is_not_confused_with_its_namesake(process):
+    fields = field("a", record(namespace="")), field("b", ".R"), field("c", "R")
+    stored = json.loads(store(process, "AVRO", record(*fields, namespace="x")))
+    assert [each["type"] for each in stored["fields"][1:]] == [".R", "R"]
+
+
 def test_json_schema_keeps_its_numbers_and_is_sorted_only_by_normalizing(process):
     written = '{ "type": "number", "enum": [2, 1e400], "default": {"b": 0.10, "a": 1} }'
     assert store(process, "JSON", written) == written.replace(" ", "")
@@ -119,13 +125,27 @@ def test_a_descriptor_is_stored_as_text_and_normalizes_like_its_source(process):
     expect(process.check(define("PROTOBUF", descriptor), define("PROTOBUF", ORDER)), None)
 
 
+def test_normalizing_unifies_the_spellings_of_an_option(process):
+    respelled = ORDER.replace('(confluent.field_meta) = {tags: "PII"}', "(confluent.field_meta).tags = 'PII'")
+    assert store(process, "PROTOBUF", respelled) != store(process, "PROTOBUF", ORDER)
+    assert store(process, "PROTOBUF", respelled, normalize=True) == store(process, "PROTOBUF", ORDER, normalize=True)
+
+
+@pytest.mark.parametrize("normalize", [False, True])
+def test_options_whose_definitions_are_not_registered_are_kept(process, normalize):
+    text = store(process, "PROTOBUF", PROTO3 + 'import "v.proto"; message M { int32 a = 1 [(v.rules).min = -1]; }',
+                 normalize=normalize)
+    assert 'import "v.proto";' in text and "[(v.rules).min = -1]" in text
+
+
 @pytest.mark.parametrize("normalize", [False, True])
 @pytest.mark.parametrize("body", ["message N {} map<int32, int32> m = 1;", "map<int32, int32> m = 1; message N {}",
                                   "map<int32, int32> m = 1; message N {} map<int32, N> n = 2; message O {}",
-                                  "message N {} optional group G = 1 { optional int32 a = 2 [default = -1]; }"])
+                                  "message N {} optional group G = 1 { optional int32 a = 2 [default = -1]; }",
+                                  "optional group G = 1 {} optional G other = 2;"])
 def test_no_stored_text_moves_a_nested_message(process, body, normalize):
     """Records name their message by its position, and a map's entries have one too."""
-    source = define("PROTOBUF", PROTO2 + "message M { %s }" % body)
+    source = define("PROTOBUF", PROTO2 + f"message M {{ {body} }}")
     stored = define("PROTOBUF", store(process, "PROTOBUF", source["schema"], normalize=normalize))
     assert process.parse(stored, serialize=True) == process.parse(source, serialize=True)
 
@@ -178,6 +198,7 @@ def test_schemas_that_earlier_registries_stored_can_be_imported_and_checked(proc
     old = define("AVRO", record(field("a", "string", default=None), namespace="my-shop"))
     assert json.loads(process.parse(old, lenient=True))["namespace"] == "my-shop"
     expect(process.check(define("AVRO", record(field("a", "string"))), old), None)
+    assert process.parse(define("JSON", {"required": True}), lenient=True) == '{"required":true}'
 
 
 # ---- compatibility: the new schema, the old one, and why the new one cannot read the old one's data ----
@@ -193,6 +214,7 @@ def test_the_direction_chooses_the_reader(process):
     (record(field("a", "int", default=0)), record(field("b", "int")), None),
     (record(field("a", "int")), record(), "^a: .* no default .*READER_FIELD_MISSING_DEFAULT_VALUE"),
     (record(field("a", "double", aliases=["b"])), record(field("b", "int")), None),
+    (record(field("a", "int", aliases=["b"])), record(field("a", "int"), field("b", "int")), "^a: .*AMBIGUOUS_ALIAS"),
     (record(name="S", aliases=["R"]), record(), None),
     (record(name="S"), record(), "NAME_MISMATCH"),
     (record(namespace="other"), record(), None),
@@ -236,7 +258,7 @@ def test_a_success_that_assumed_a_failed_pair_is_taken_back(process):
     ("", "oneof o { int32 a = 1; }", None),
 ])
 def test_protobuf(process, new, old, reason):
-    new, old = (define("PROTOBUF", PROTO3 + "message M { %s }" % body) for body in (new, old))
+    new, old = (define("PROTOBUF", PROTO3 + f"message M {{ {body} }}") for body in (new, old))
     expect(process.check(new, old), reason)
 
 
@@ -297,6 +319,14 @@ def test_types_that_are_used_many_times_are_compared_once(process):
 
     assert process.check(double({"type": "number"}), double(INTEGER)) == []
     assert process.check(double(INTEGER), double({"type": "number"})) != []
+
+
+def test_long_lists_are_within_the_limits(process):
+    new, old = (define("JSON", {"enum": list(range(count))}) for count in (20_001, 20_000))
+    assert process.check(new, old) == []
+    expect(process.check(new, old, "old"), "the new schema's value 20000")
+    new, old = (define("AVRO", [record(name=f"R{i}") for i in range(first, 5000)]) for first in (0, 1))
+    assert process.check(new, old) == []
 
 
 def test_a_check_that_is_too_hard_is_refused(process):
