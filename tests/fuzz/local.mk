@@ -93,6 +93,14 @@ tests_fuzz_fuzz_schema_LDADD = $(DECODER_LIBS) $(FORMATS_LIBS)
 EXTRA_DIST += tests/fuzz/corpus/schema
 TESTS += tests/fuzz/fuzz_schema
 
+check_PROGRAMS += tests/fuzz/fuzz_schema_rules
+tests_fuzz_fuzz_schema_rules_SOURCES = %D%/fuzz_schema_rules.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_schema_rules_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/schema_rules"'
+tests_fuzz_fuzz_schema_rules_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
+tests_fuzz_fuzz_schema_rules_LDADD = $(FORMATS_LIBS)
+EXTRA_DIST += tests/fuzz/corpus/schema_rules
+TESTS += tests/fuzz/fuzz_schema_rules
+
 FILTER_TEST_LIBS = $(SCHEMA_LIBS) $(OS_LIBS) src/ipc/libipc.a src/wire/libwire.a $(AUTH_LIBS) $(BASE_LIBS) $(JANSSON_LIBS)
 check_PROGRAMS += tests/fuzz/fuzz_filter
 tests_fuzz_fuzz_filter_SOURCES = %D%/fuzz_filter.c $(FUZZ_MAIN)

@@ -1,0 +1,1 @@
+run "the rules for schemas" tests/interop/schema-compatibility/run
