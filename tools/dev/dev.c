@@ -67,6 +67,7 @@ struct dev {
 	struct dev_startup_options startup_options;	/* broker_port 0: the probe on --port is enough */
 	struct dev_startup *startup;
 	bool is_in_container;				/* --container */
+	struct properties offer;			/* for the commands in the container */
 };
 
 /* ---- folders, ports, command lines ---------------------------------------------------------- */
@@ -419,6 +420,27 @@ static bool plan_startup(struct dev *d, const struct conf *conf, const struct se
 	return true;
 }
 
+/* With TLS, the command connects as the other brokers do, at the name that is in the certificate. */
+static void plan_offer(struct dev *d, const struct conf *conf, const struct security_settings *security)
+{
+	const struct dev_startup_options *startup = &d->startup_options;
+	struct conf_listener v[CONF_LISTENERS_MAX];
+	char why[CONF_ERR_BYTES], own_name[HOST_NAME_MAX + 1] = "";
+
+	if (!d->is_in_container || startup->broker_port == 0)
+		return;
+	if (!startup->broker_tls) {
+		local_broker_set_listener(&d->offer, str_of(startup->broker_host), startup->broker_port, NULL);
+		return;
+	}
+	conf_listeners(conf, v, why);
+	const struct conf_listener *listener = &v[security->inter_broker];
+
+	(void)gethostname(own_name, sizeof own_name - 1);
+	local_broker_set_listener(&d->offer, listener->adv_host.len > 0 ? listener->adv_host : str_of(own_name),
+				  listener->adv_port, &security->listeners[security->inter_broker].tls_settings);
+}
+
 /* Whether NAME=VALUE sets this name. */
 static bool sets(const char *setting, const char *name)
 {
@@ -480,6 +502,8 @@ static bool check_settings(const struct cli *c, struct dev *d)
 	if (ok && (conf_check(conf, why) != OK || security_settings_read(conf, &security, why) != OK))
 		ok = die("the settings of the broker do not fit", why, NULL);
 	ok = ok && plan_startup(d, conf, &security);
+	if (ok)
+		plan_offer(d, conf, &security);
 	security_settings_release(&security);
 	ok = ok && (d->brokers == 0 || d->variables.cluster.is_shared || check_listeners(conf, d->port));
 	conf_free(conf);
@@ -681,12 +705,16 @@ static void say_first_steps(const struct dev *d, bool is_offered)
 		"    %s consume hello --from-beginning --count 1%s\n\n", us, at, us, at, us, at);
 }
 
-static bool offer_to_local_commands(const struct dev *d)
+static bool offer_to_local_commands(struct dev *d)
 {
-	if (!d->is_in_container || !d->startup || d->startup_options.broker_tls)
+	const struct dev_cluster *cluster = &d->variables.cluster;
+
+	if (d->offer.n == 0)
 		return false;
-	return local_broker_offer(dev_launcher_loop(d->launcher), d->startup_options.broker_host,
-				  d->startup_options.broker_port, dev_startup_broker_key(d->startup));
+	if (dev_startup_broker_key(d->startup))
+		local_broker_set_login(&d->offer, dev_startup_broker_key(d->startup));
+	local_broker_set_quorum(&d->offer, d->quorum_addresses, cluster->identity, cluster->ca);
+	return local_broker_offer(dev_launcher_loop(d->launcher), &d->offer);
 }
 
 /* Testcontainers, Quarkus and many scripts wait for one of these phrases in a container's log. */
@@ -719,13 +747,13 @@ static void print_ready_line(const struct dev *d)
 
 static void say_ready(void *user)
 {
-	const struct dev *d = user;
+	struct dev *d = user;
 	char text[QUORUM_MAX * 24];
 
-	/* The image's health check looks for this descriptor. Unlike a file, it cannot outlive this process. */
-	(void)memfd_create("moldau-ready", MFD_CLOEXEC);
 	if (d->brokers > 0)
 		say_first_steps(d, offer_to_local_commands(d));
+	/* The image's health check looks for this descriptor. Unlike a file, it cannot outlive this process. */
+	(void)memfd_create("moldau-ready", MFD_CLOEXEC);
 	if (d->brokers > 0 && d->is_in_container)
 		say_kafkas_start_messages(d);
 	if (d->control.port)

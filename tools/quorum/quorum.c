@@ -6,6 +6,7 @@
 #include "quorum.h"
 #include "base/strings.h"
 #include "tools/client_config.h"
+#include "tools/local_broker.h"
 #include "tools/profile/profile_file.h"
 
 #include <jansson.h>
@@ -379,6 +380,25 @@ static int tree_command(struct quorum *q)
 	return loop_os_run(q->os_loop);
 }
 
+/* In a container, the quorum of its broker, in the form of a profile. NULL: there is none. */
+static const json_t *find_local_quorum(void)
+{
+	static const char *const names[] = { QUORUM_NODES, QUORUM_IDENTITY, QUORUM_CA };
+	static json_t *profile;		/* it lasts as long as the process */
+	struct properties offer = { 0 };
+
+	local_broker_find(&offer);
+	profile = json_object();
+	for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+		const struct property *property = properties_find(&offer, names[i]);
+
+		if (property)
+			json_object_set_new(profile, names[i], json_string(property->value));
+	}
+	properties_release(&offer);
+	return json_object_get(profile, QUORUM_NODES) ? profile : NULL;
+}
+
 /* The profile that names the quorum, or NULL. Only one that --profile names has to have a quorum. */
 static const json_t *choose_profile(const struct cli *c)
 {
@@ -399,7 +419,7 @@ static const json_t *choose_profile(const struct cli *c)
 	if (json_object_get(profile, QUORUM_NODES))
 		return profile;
 	if (!is_named)
-		return NULL;
+		return name ? NULL : find_local_quorum();
 	if (profile_file_find(file, name))
 		cli_error("this profile names no quorum", name, "Give --quorum, or a profile of \"moldau hosts\".");
 	exit(CLI_USAGE);

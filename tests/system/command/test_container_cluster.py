@@ -260,6 +260,7 @@ def test_a_secured_cluster_needs_a_secret_and_its_quorum_admits_nobody_else():
     round_trip({"bootstrap.servers": "kafka1:9092", **LOGIN, "security.protocol": "SASL_SSL",
                 "ssl.ca.location": ca.certificate}, "orders")
     assert not quorum_admits_strangers("kafka1:9093")
+    network.containers["kafka2"].run("moldau consume orders --from-beginning --count 2 && moldau quorum status")
     stranger.wait_for_log("certificate")
     assert "\nready" not in stranger.log()
     assert not any("hunter2" in container.log() for container in network.containers.values())

@@ -230,6 +230,7 @@ def test_the_command_finds_the_broker_of_its_own_container():
         container.run(f"moldau topics create {name} && moldau produce {name}", stdin="hello\n")
         assert container.run(f"moldau consume {name} --from-beginning --count 1", user="0:0") == "hello\n"
         assert json.loads(container.run("moldau health --output json"))["healthy"]
+        assert name in container.run("moldau quorum ls /topics")
     assert "plain" not in secured.run("moldau topics list") and "secured" not in plain.run("moldau topics list")
     assert secured.attempt("moldau topics list --timeout 1", user="1234:0").returncode != 0
 
