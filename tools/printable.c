@@ -67,23 +67,38 @@ char *printable_copy(const char *text)
 	return copy;
 }
 
+static void __attribute__((format(printf, 3, 0))) print_safely(FILE *to, const char *end, const char *format, va_list args)
+{
+	va_list again;
+
+	va_copy(again, args);
+	int len = vsnprintf(NULL, 0, format, args);
+	size_t cap = len > 0 ? (size_t)len + 1 : 1;
+	char *line = mem_alloc(cap);
+
+	(void)vsnprintf(line, cap, format, again);
+	va_end(again);
+	char *safe = printable_copy(line);
+
+	fprintf(to, "%s%s", safe, end);
+	mem_free(safe);
+	mem_free(line);
+}
+
 void printable_line(FILE *to, const char *format, ...)
 {
 	va_list args;
 
 	va_start(args, format);
-	int len = vsnprintf(NULL, 0, format, args);
-
+	print_safely(to, "\n", format, args);
 	va_end(args);
-	size_t cap = len > 0 ? (size_t)len + 1 : 1;
-	char *line = mem_alloc(cap);
+}
+
+void printable_print(FILE *to, const char *format, ...)
+{
+	va_list args;
 
 	va_start(args, format);
-	(void)vsnprintf(line, cap, format, args);
+	print_safely(to, "", format, args);
 	va_end(args);
-	char *safe = printable_copy(line);
-
-	fprintf(to, "%s\n", safe);
-	mem_free(safe);
-	mem_free(line);
 }

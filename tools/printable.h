@@ -15,5 +15,7 @@ void printable_append(struct buf *out, struct bytes data);
 void printable_append_json(struct buf *out, struct bytes json);
 /* Prints one line of such text, and a line break. */
 void printable_line(FILE *to, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* The same without the line break. */
+void printable_print(FILE *to, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 #endif

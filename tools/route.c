@@ -7,6 +7,7 @@
 
 #define NEW_TOPIC_ATTEMPTS 10		/* about a second, for a topic to reach all brokers */
 #define AWAIT_PAUSE_MS 20
+#define LIST_OFFSETS_VERSION_WITH_TIERS 11	/* it knows the timestamps down to -6 */
 #define FETCH_VERSION_WITH_TAGS 12
 
 struct kafka_route route_to_group(const char *group)
@@ -81,7 +82,9 @@ static int list_offset(struct kc *k, struct kafka_route *route, int64_t timestam
 	request.topics = &topic;
 	request.topics_n = 1;
 	request.with_gaps = ret_gaps != NULL;
-	int err = route_call(k, route, KAFKA_LIST_OFFSETS, ret_gaps ? 6 : 5, &request, &response, ret_code);
+	request.timeout_ms = kc_patience_ms(k);
+	int version = timestamp < ROUTE_EARLIEST ? LIST_OFFSETS_VERSION_WITH_TIERS : 5;
+	int err = route_call(k, route, KAFKA_LIST_OFFSETS, ret_gaps ? 6 : version, &request, &response, ret_code);
 
 	if (err != OK || *ret_code != 0)
 		return err;

@@ -116,6 +116,7 @@ exit 0
 %config(noreplace) /etc/logrotate.d/moldau
 /usr/bin/*
 /usr/libexec/moldau
+/usr/lib/moldau
 /usr/lib/systemd/system/*
 /usr/lib/sysusers.d/moldau.conf
 /usr/lib/tmpfiles.d/moldau.conf

@@ -245,7 +245,7 @@ void acls_add_described(json_t *rows, const struct describe_acls_response *r)
 		}
 }
 
-static struct describe_acls_request make_filter(const struct acl *filter)
+struct describe_acls_request acls_make_filter(const struct acl *filter)
 {
 	return (struct describe_acls_request){
 		.resource_type_filter = filter->resource,
@@ -260,7 +260,7 @@ static struct describe_acls_request make_filter(const struct acl *filter)
 
 static int describe_matches(struct kc *k, const struct acl *filter, struct describe_acls_response *ret)
 {
-	struct describe_acls_request q = make_filter(filter);
+	struct describe_acls_request q = acls_make_filter(filter);
 	int status = admin_command_call(k, KC_ANY, KAFKA_DESCRIBE_ACLS, &q, ret, "cannot list ACLs");
 
 	if (status == CLI_OK && ret->error_code != 0)
@@ -319,7 +319,7 @@ static bool is_shown(struct kc *k, int32_t broker, const void *ctx)
 	const struct bindings *b = ctx;
 
 	for (int32_t i = 0; i < b->n; i++) {
-		struct describe_acls_request q = make_filter(&b->v[i]);
+		struct describe_acls_request q = acls_make_filter(&b->v[i]);
 		struct describe_acls_response r;
 
 		if (kc_call(k, broker, KAFKA_DESCRIBE_ACLS, 3, &q, &r) != OK || r.error_code != 0)

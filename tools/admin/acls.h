@@ -11,6 +11,7 @@
 int acls_check_new(const struct acl *acl);
 struct create_acls_request_acl_creation acls_make_creation(const struct acl *acl);
 struct delete_acls_request_delete_acls_filter acls_make_deletion(const struct acl *filter);
+struct describe_acls_request acls_make_filter(const struct acl *filter);
 /* One ACL of a response, into which it points. */
 struct acl acls_get_described(const struct describe_acls_response_describe_acls_resource *resource, int32_t index);
 

@@ -4,6 +4,7 @@
 #include "admin_command.h"
 #include "base/conf.h"
 #include "base/strings.h"
+#include "config_requests.h"
 #include "read_back.h"
 #include "record_settings.h"
 
@@ -122,36 +123,30 @@ static int check_names(const struct resource *resource, const struct str *names,
 static int print_settings(struct kc *k, const struct cli *c, const struct resource *resource)
 {
 	struct str names[NAMES_MAX];
-	struct describe_configs_request_describe_configs_resource asked = {
-		.resource_type = resource->type, .resource_name = resource->name, .configuration_keys = names,
-		.configuration_keys_n = c->n_args > 1 ? c->n_args - 1 : -1,
-	};
-	struct describe_configs_request q = { .resources = &asked, .resources_n = 1 };
-	struct describe_configs_response r;
+	const struct config_resource asked = { resource->type, resource->name, resource->node };
+	int32_t names_n = c->n_args > 1 ? c->n_args - 1 : -1;
+	struct describe_configs_response_describe_configs_result *result;
 
 	for (int i = 1; i < c->n_args; i++) {
 		struct str argument = str_of(c->args[i]);
 
 		names[i - 1] = str_next_field(&argument, '=');
 	}
-	int status = admin_command_call(k, resource->node, KAFKA_DESCRIBE_CONFIGS, &q, &r,
-					"cannot describe the settings");
+	int status = config_requests_describe(k, &asked, names, names_n, false, &result);
 
 	if (status != CLI_OK)
 		return status;
-	if (r.results_n != 1)
-		return kc_fail(k, "cannot describe the settings", E_BAD);
-	if (r.results[0].error_code != 0)
-		return kc_refused("cannot describe the settings", r.results[0].error_code, r.results[0].error_message);
+	if (result->error_code != 0)
+		return kc_refused("cannot describe the settings", result->error_code, result->error_message);
 	json_t *rows = json_array();
 
-	for (int32_t i = 0; i < r.results[0].configs_n; i++)
-		if (c->n_args > 1 || cli_has(c, "all") || r.results[0].configs[i].config_source != SOURCE_DEFAULT)
-			add_row(rows, &r.results[0].configs[i]);
+	for (int32_t i = 0; i < result->configs_n; i++)
+		if (c->n_args > 1 || cli_has(c, "all") || result->configs[i].config_source != SOURCE_DEFAULT)
+			add_row(rows, &result->configs[i]);
 	admin_command_print(c, rows, columns);
 	if (strcmp(c->args[0], "set") == 0)
 		return CLI_OK;
-	return check_names(resource, names, asked.configuration_keys_n, r.results);
+	return check_names(resource, names, names_n, result);
 }
 
 static int describe_settings(struct kc *k, const struct cli *c)
@@ -178,7 +173,7 @@ static int report_refusal(int16_t code, struct str message)
 static int alter_settings(struct kc *k, const struct cli *c, int8_t operation)
 {
 	struct incremental_alter_configs_request_alterable_config changes[NAMES_MAX];
-	struct incremental_alter_configs_response r;
+	struct incremental_alter_configs_response_alter_configs_resource_response *result;
 	struct resource resource;
 
 	for (int i = 1; i < c->n_args; i++) {
@@ -194,16 +189,11 @@ static int alter_settings(struct kc *k, const struct cli *c, int8_t operation)
 
 	if (status != CLI_OK)
 		return status;
-	struct incremental_alter_configs_request_alter_configs_resource altered = {
-		.resource_type = resource.type, .resource_name = resource.name, .configs = changes,
-		.configs_n = c->n_args - 1,
-	};
-	struct incremental_alter_configs_request q = { .resources = &altered, .resources_n = 1 };
+	const struct config_resource altered = { resource.type, resource.name, resource.node };
 
-	status = admin_command_call(k, resource.node, KAFKA_INCREMENTAL_ALTER_CONFIGS, &q, &r,
-				    "cannot change the settings");
-	if (status == CLI_OK && r.responses_n > 0 && r.responses[0].error_code != 0)
-		return report_refusal(r.responses[0].error_code, r.responses[0].error_message);
+	status = config_requests_alter(k, &altered, changes, c->n_args - 1, &result);
+	if (status == CLI_OK && result->error_code != 0)
+		return report_refusal(result->error_code, result->error_message);
 	return status == CLI_OK ? print_settings(k, c, &resource) : status;
 }
 

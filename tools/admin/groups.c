@@ -34,16 +34,12 @@ static const struct cli_option options[] = {
 
 #define GROUPS_MAX 63			/* cli.h: words of a line */
 
-struct listed {				/* a group; what an answer holds lives until the next call only */
-	char *group, *state, *protocol, *type;
-};
-
 static char *copy(struct str s)
 {
 	return mem_strdup(s.len > 0 ? s.p : "", s.len > 0 ? (size_t)s.len : 0);
 }
 
-static void forget(struct listed *v, uint32_t n)
+void groups_list_free(struct listed_group *v, uint32_t n)
 {
 	for (uint32_t i = 0; i < n; i++) {
 		mem_free(v[i].group);
@@ -62,7 +58,7 @@ struct description {			/* of several groups */
 };
 
 struct listing {
-	struct listed *v;
+	struct listed_group *v;
 	uint32_t n;
 };
 
@@ -70,7 +66,7 @@ static void reset_listing(void *user)
 {
 	struct listing *all = user;
 
-	forget(all->v, all->n);
+	groups_list_free(all->v, all->n);
 	*all = (struct listing){ 0 };
 }
 
@@ -82,18 +78,19 @@ static int add_to_listing(void *user, int32_t broker, const void *response)
 	(void)broker;
 	all->v = mem_resize(all->v, (all->n + (size_t)r->groups_n + 1) * sizeof *all->v);
 	for (int32_t i = 0; i < r->groups_n; i++)
-		all->v[all->n++] = (struct listed){ copy(r->groups[i].group_id), copy(r->groups[i].group_state),
-						    copy(r->groups[i].protocol_type), copy(r->groups[i].group_type) };
+		all->v[all->n++] = (struct listed_group){
+			copy(r->groups[i].group_id), copy(r->groups[i].group_state), copy(r->groups[i].protocol_type),
+			copy(r->groups[i].group_type),
+		};
 	return CLI_OK;
 }
 
 static int by_group(const void *a, const void *b)
 {
-	return strcmp(((const struct listed *)a)->group, ((const struct listed *)b)->group);
+	return strcmp(((const struct listed_group *)a)->group, ((const struct listed_group *)b)->group);
 }
 
-/* Those of all brokers, by name. */
-static int list_all(struct kc *k, struct listed **v, uint32_t *n)
+int groups_list(struct kc *k, struct listed_group **v, uint32_t *n)
 {
 	struct list_groups_request q;
 	struct list_groups_response r;
@@ -113,13 +110,13 @@ static int list_all(struct kc *k, struct listed **v, uint32_t *n)
 json_t *groups_list_names(struct kc *k)
 {
 	json_t *names = json_array();
-	struct listed *v;
+	struct listed_group *v;
 	uint32_t n;
 
-	(void)list_all(k, &v, &n);
+	(void)groups_list(k, &v, &n);
 	for (uint32_t i = 0; i < n; i++)
 		json_array_append_new(names, json_string(v[i].group));
-	forget(v, n);
+	groups_list_free(v, n);
 	return names;
 }
 
@@ -127,9 +124,9 @@ static int list(struct kc *k, const struct cli *c)
 {
 	struct cli_table *t = cli_table_new(4, (const char *const[]){ "GROUP", "STATE", "PROTOCOL", "TYPE" });
 	json_t *j = json_array();
-	struct listed *v;
+	struct listed_group *v;
 	uint32_t n;
-	int status = list_all(k, &v, &n);
+	int status = groups_list(k, &v, &n);
 
 	for (uint32_t i = 0; i < n; i++) {
 		cli_table_cell(t, "%s", v[i].group);
@@ -139,7 +136,7 @@ static int list(struct kc *k, const struct cli *c)
 		json_array_append_new(j, json_pack("{ss ss ss ss}", "group", v[i].group, "state", v[i].state,
 						   "protocol_type", v[i].protocol, "type", v[i].type));
 	}
-	forget(v, n);
+	groups_list_free(v, n);
 	if (status != CLI_OK && n == 0) {
 		json_decref(j);
 		cli_table_free(t);
@@ -160,9 +157,16 @@ struct progress *groups_progress(struct progress **v, uint32_t *n, struct str to
 			return &(*v)[i];
 	*v = mem_resize(*v, (*n + 1) * sizeof **v);
 	struct progress *p = &(*v)[(*n)++];
-	*p = (struct progress){ .partition = partition, .leader = KC_ANY, .offset = -1, .end = -1, .lag = -1 };
+	*p = (struct progress){ .partition = partition, .leader = KC_ANY, .offset = -1, .end = -1, .lag = -1,
+				.leader_epoch = -1 };
 	snprintf(p->topic, sizeof p->topic, "%.*s", (int)topic.len, topic.p);
 	return p;
+}
+
+bool groups_decode_assignment(struct kc *k, struct bytes b, struct consumer_protocol_assignment *ret)
+{
+	return b.len >= 2 && wire_decode_some(&wire_consumer_protocol_assignment, 0, b.p + 2, (size_t)b.len - 2,
+					      kc_arena(k), ret, NULL) == OK;
 }
 
 /* What the members of a consumer group have; others' assignments are theirs to read. */
@@ -170,11 +174,9 @@ static void add_assigned(struct kc *k, const struct describe_groups_response_des
 			 uint32_t *n)
 {
 	for (int32_t i = 0; str_is(g->protocol_type, "consumer") && i < g->members_n; i++) {
-		struct bytes b = g->members[i].member_assignment;
 		struct consumer_protocol_assignment a;
 
-		if (b.len < 2 || wire_decode_some(&wire_consumer_protocol_assignment, 0, b.p + 2, (size_t)b.len - 2,
-						  kc_arena(k), &a, NULL) != OK)
+		if (!groups_decode_assignment(k, g->members[i].member_assignment, &a))
 			continue;
 		for (int32_t t = 0; t < a.assigned_partitions_n; t++)
 			for (int32_t p = 0; p < a.assigned_partitions[t].partitions_n; p++) {
@@ -203,9 +205,14 @@ int groups_committed(struct kc *k, struct kafka_route *group, struct progress **
 	if (code != 0)
 		return kc_refused("cannot look up the committed offsets", code, STR_NULL);
 	for (int32_t i = 0; i < r.topics_n; i++)
-		for (int32_t p = 0; p < r.topics[i].partitions_n; p++)
-			groups_progress(v, n, r.topics[i].name, r.topics[i].partitions[p].partition_index)->offset =
-				r.topics[i].partitions[p].committed_offset;
+		for (int32_t p = 0; p < r.topics[i].partitions_n; p++) {
+			const struct offset_fetch_response_offset_fetch_response_partition *found =
+				&r.topics[i].partitions[p];
+			struct progress *progress = groups_progress(v, n, r.topics[i].name, found->partition_index);
+
+			progress->offset = found->committed_offset;
+			progress->leader_epoch = found->committed_leader_epoch;
+		}
 	return CLI_OK;
 }
 
@@ -406,24 +413,29 @@ static void show_member(const char *group, const struct describe_groups_response
 			"host", m->client_host.p, (int)m->client_host.len));
 }
 
+int groups_request_classic(struct kc *k, struct kafka_route *group, int16_t *ret_code,
+			   const struct describe_groups_response_described_group **ret)
+{
+	struct str id = str_of(group->key);
+	const struct describe_groups_request q = { .groups = &id, .groups_n = 1 };
+	struct describe_groups_response r;
+	int err = route_call(k, group, KAFKA_DESCRIBE_GROUPS, 5, &q, &r, ret_code);
+
+	*ret = r.groups;
+	return err == OK && *ret_code == 0 && r.groups_n != 1 ? E_BAD : err;
+}
+
 static int describe_one(struct kc *k, const char *group, const struct description *d)
 {
-	struct describe_groups_request q;
-	struct describe_groups_response r;
-	struct str id = str_of(group);
+	const struct describe_groups_response_described_group *g;
 	struct kafka_route route = route_to_group(group);
 	int16_t code;
-	int status;
+	int status, err = groups_request_classic(k, &route, &code, &g);
 
-	wire_init(&wire_describe_groups_request, &q);
-	q.groups = &id;
-	q.groups_n = 1;
-	int err = route_call(k, &route, KAFKA_DESCRIBE_GROUPS, 5, &q, &r, &code);
 	if (code != 0)
 		return kc_refused(group, code, STR_NULL);
-	if (err != OK || r.groups_n != 1)
-		return kc_fail(k, "cannot describe the group", err != OK ? err : E_BAD);
-	struct describe_groups_response_described_group *g = &r.groups[0];
+	if (err != OK)
+		return kc_fail(k, "cannot describe the group", err);
 	struct described_group newer = { .tasks = NULL };
 	struct progress *v = NULL;
 	uint32_t n = 0;
@@ -470,9 +482,9 @@ static struct cli_table *new_offsets_table(bool with_seconds)
 /* The groups of `names`, or all if there are none. */
 static int describe_groups(struct kc *k, const char *const *names, int names_n, struct description *d)
 {
-	struct listed *v = NULL;
+	struct listed_group *v = NULL;
 	uint32_t n = 0;
-	int status = names_n > 0 ? CLI_OK : list_all(k, &v, &n);
+	int status = names_n > 0 ? CLI_OK : groups_list(k, &v, &n);
 
 	d->offsets = new_offsets_table(d->with_seconds);
 	d->members = cli_table_new(4, (const char *const[]){ "GROUP", "STATE", "MEMBER", "HOST" });
@@ -482,7 +494,7 @@ static int describe_groups(struct kc *k, const char *const *names, int names_n, 
 
 		status = st != CLI_OK ? st : status;
 	}
-	forget(v, n);
+	groups_list_free(v, n);
 	return status;
 }
 
@@ -560,23 +572,28 @@ static int describe(struct kc *k, const struct cli *c)
 	return status;
 }
 
+int groups_delete(struct kc *k, const char *group, int16_t *ret_code)
+{
+	struct str id = str_of(group);
+	const struct delete_groups_request q = { .groups_names = &id, .groups_names_n = 1 };
+	struct delete_groups_response r;
+	struct kafka_route route = route_to_group(group);
+	int err = route_call(k, &route, KAFKA_DELETE_GROUPS, 2, &q, &r, ret_code);
+
+	return err == OK && *ret_code == 0 && r.results_n != 1 ? E_BAD : err;
+}
+
 static int delete(struct kc *k, const struct cli *c)
 {
 	int status = CLI_OK;
 
 	for (int a = 1; a < c->n_args; a++) {
-		struct delete_groups_request q;
-		struct delete_groups_response r;
 		struct str id = str_of(c->args[a]);
-		struct kafka_route route = route_to_group(c->args[a]);
 		int16_t code;
+		int err = groups_delete(k, c->args[a], &code);
 
-		wire_init(&wire_delete_groups_request, &q);
-		q.groups_names = &id;
-		q.groups_names_n = 1;
-		int err = route_call(k, &route, KAFKA_DELETE_GROUPS, 2, &q, &r, &code);
-		if (err != OK || (code == 0 && r.results_n != 1))
-			return kc_fail(k, "cannot delete the group", err != OK ? err : E_BAD);
+		if (err != OK)
+			return kc_fail(k, "cannot delete the group", err);
 		if (code != 0) {
 			status = kc_refused(c->args[a], code, STR_NULL);
 		} else if (cli_json(c)) {

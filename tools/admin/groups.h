@@ -9,6 +9,7 @@
 struct progress {			/* of a group in one partition */
 	char topic[250], *member;	/* who has it; NULL: nobody */
 	int32_t partition, leader;
+	int32_t leader_epoch;		/* of the committed offset; -1: none */
 	int64_t offset, end;		/* committed, and the log's; -1: none, not known */
 	int64_t lag;			/* of a share group, or without an offset; else -1 */
 	bool is_unread;			/* the group reads only other partitions of the topic */
@@ -32,6 +33,44 @@ struct groups_who {			/* "" and -1: no member */
 /* One offset. Errors of route_call(), E_BAD; *ret_code: Kafka's. */
 int groups_commit(struct kc *k, struct kafka_route *group, const struct groups_who *who, const char *topic,
 		  int32_t partition, int64_t offset, int16_t *ret_code) MUST_CHECK;
+
+enum reset_way {
+	RESET_TO_EARLIEST,
+	RESET_TO_LATEST,
+	RESET_TO_OFFSET,
+	RESET_TO_DATETIME,
+	RESET_SHIFT_BY,
+	RESET_WAYS
+};
+
+struct offset_reset {
+	enum reset_way way;
+	int64_t number;			/* offset, milliseconds since 1970, or records */
+};
+
+/* If --topic is given, its partitions replace those of *v, with the offsets that they had there. An exit status. */
+int groups_choose_partitions(struct kc *k, const struct cli *c, struct progress **v, uint32_t *n);
+/* The new offset, within what the log has, as Kafka's tool does it. < 0: an exit status, printed. */
+int64_t groups_find_target(struct kc *k, const struct offset_reset *how, const struct progress *p);
+/* Commits it for a group without members. An exit status, printed. */
+int groups_commit_reset(struct kc *k, struct kafka_route *group, const struct progress *p, int64_t offset);
+
+struct listed_group {
+	char *group, *state, *protocol, *type;
+};
+
+/* The groups of all brokers, by name. Returns an exit status; free the list in any case. */
+int groups_list(struct kc *k, struct listed_group **v, uint32_t *n);
+void groups_list_free(struct listed_group *v, uint32_t n);
+
+/* These have the results of route_call(). A description is valid until the next call, and only without an error. */
+int groups_delete(struct kc *k, const char *group, int16_t *ret_code) MUST_CHECK;
+int groups_request_classic(struct kc *k, struct kafka_route *group, int16_t *ret_code,
+			   const struct describe_groups_response_described_group **ret) MUST_CHECK;
+int groups_request_consumer(struct kc *k, struct kafka_route *group, int16_t *ret_code,
+			    const struct consumer_group_describe_response_described_group **ret) MUST_CHECK;
+/* That of a member of a classic consumer group. False: it has none. */
+bool groups_decode_assignment(struct kc *k, struct bytes b, struct consumer_protocol_assignment *ret);
 
 /* A new array with the names of the groups, as far as they can be listed. */
 json_t *groups_list_names(struct kc *k);

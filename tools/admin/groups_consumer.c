@@ -224,27 +224,35 @@ int groups_share_offsets(struct kc *k, struct kafka_route *group, struct progres
 	return CLI_OK;
 }
 
+int groups_request_consumer(struct kc *k, struct kafka_route *group, int16_t *ret_code,
+			    const struct consumer_group_describe_response_described_group **ret)
+{
+	struct str id = str_of(group->key);
+	struct consumer_group_describe_request request = { .group_ids = &id, .group_ids_n = 1 };
+	struct consumer_group_describe_response response;
+	int err = route_call(k, group, KAFKA_CONSUMER_GROUP_DESCRIBE, 1, &request, &response, ret_code);
+
+	*ret = response.groups;
+	return err == OK && *ret_code == 0 && response.groups_n != 1 ? E_BAD : err;
+}
+
 int groups_describe_consumer(struct kc *k, struct kafka_route *group, struct described_group *described,
 			     struct progress **v, uint32_t *n)
 {
 	struct describe_groups_response_described_group *ret = &described->classic;
-	struct str id = str_of(group->key);
-	struct consumer_group_describe_request request = { .group_ids = &id, .group_ids_n = 1 };
-	struct consumer_group_describe_response response;
+	const struct consumer_group_describe_response_described_group *g;
 	int16_t code;
 
 	if (kc_version(k, KAFKA_CONSUMER_GROUP_DESCRIBE, 0) < 0)
 		return kc_refused(group->key, KAFKA_GROUP_ID_NOT_FOUND, STR_NULL);
-	int err = route_call(k, group, KAFKA_CONSUMER_GROUP_DESCRIBE, 0, &request, &response, &code);
+	int err = groups_request_consumer(k, group, &code, &g);
 
 	if (code == KAFKA_GROUP_ID_NOT_FOUND)
 		return describe_share(k, group, described, v, n);
 	if (code)
 		return kc_refused(group->key, code, STR_NULL);
-	if (err != OK || response.groups_n != 1)
-		return kc_fail(k, "cannot describe the group", err != OK ? err : E_BAD);
-	const struct consumer_group_describe_response_described_group *g = response.groups;
-
+	if (err != OK)
+		return kc_fail(k, "cannot describe the group", err);
 	*ret = (struct describe_groups_response_described_group){
 		.group_state = g->group_state, .members_n = g->members_n,
 		.members = arena_array(kc_arena(k), (size_t)g->members_n + 1, sizeof *ret->members),

@@ -12,21 +12,16 @@
 #define LAST_VERSION_WITH_RETENTION 4	/* of OffsetCommit */
 #define RETENTION_FOR_EVER_MS (INT64_MAX / 2)	/* Kafka adds the time to it */
 
-enum way { TO_EARLIEST, TO_LATEST, TO_OFFSET, TO_DATETIME, SHIFT_BY, WAYS };
-
-struct reset {
-	enum way way;
-	int64_t number;			/* offset, milliseconds since 1970, or records */
-};
-
-static bool read_way(const struct cli *c, struct reset *ret)
+static bool read_way(const struct cli *c, struct offset_reset *ret)
 {
-	static const char *const names[WAYS] = { "to-earliest", "to-latest", "to-offset", "to-datetime", "shift-by" };
+	static const char *const names[RESET_WAYS] = {
+		"to-earliest", "to-latest", "to-offset", "to-datetime", "shift-by",
+	};
 	int given = 0;
 
-	for (int i = 0; i < WAYS; i++)
+	for (int i = 0; i < RESET_WAYS; i++)
 		if (cli_has(c, names[i])) {
-			ret->way = (enum way)i;
+			ret->way = (enum reset_way)i;
 			given++;
 		}
 	if (given != 1) {
@@ -34,17 +29,16 @@ static bool read_way(const struct cli *c, struct reset *ret)
 			  "Give --to-earliest, --to-latest, --to-offset N, --to-datetime TIME or --shift-by N.");
 		return false;
 	}
-	if (ret->way == TO_OFFSET)
+	if (ret->way == RESET_TO_OFFSET)
 		ret->number = cli_number(c, "to-offset", 0, 0, INT64_MAX);
-	if (ret->way == SHIFT_BY)
+	if (ret->way == RESET_SHIFT_BY)
 		ret->number = cli_number(c, "shift-by", 0, -INT64_MAX, INT64_MAX);
-	if (ret->way == TO_DATETIME)
+	if (ret->way == RESET_TO_DATETIME)
 		ret->number = cli_time(c, "to-datetime", 0);
 	return true;
 }
 
-/* The partitions of --topic, else those that the group has committed to. */
-static int choose(struct kc *k, const struct cli *c, struct progress **v, uint32_t *n)
+int groups_choose_partitions(struct kc *k, const struct cli *c, struct progress **v, uint32_t *n)
 {
 	struct metadata_response m;
 	struct progress *chosen = NULL;
@@ -80,8 +74,7 @@ static int choose(struct kc *k, const struct cli *c, struct progress **v, uint32
 	return CLI_OK;
 }
 
-/* Within what the log has, as Kafka's tool does it. < 0: exit status, printed. */
-static int64_t target(struct kc *k, const struct reset *how, const struct progress *p)
+int64_t groups_find_target(struct kc *k, const struct offset_reset *how, const struct progress *p)
 {
 	int64_t first = 0, end = 0, at = -1;
 	struct kafka_route route = route_to_partition(p->topic, p->partition);
@@ -91,25 +84,25 @@ static int64_t target(struct kc *k, const struct reset *how, const struct progre
 
 	if (err == OK && code == 0)
 		err = route_list_end(k, &route, &code, &end, &gaps);
-	if (err == OK && code == 0 && how->way == TO_DATETIME)
+	if (err == OK && code == 0 && how->way == RESET_TO_DATETIME)
 		err = route_list_offset(k, &route, how->number, &code, &at);
 	if (err != OK)
 		return -kc_fail(k, "cannot look up an offset", err);
 	if (code != 0)
 		return -kc_refused(p->topic, code, STR_NULL);
 	switch (how->way) {
-	case TO_EARLIEST:
+	case RESET_TO_EARLIEST:
 		return first;
-	case TO_OFFSET:
+	case RESET_TO_OFFSET:
 		at = how->number;
 		break;
-	case SHIFT_BY:
+	case RESET_SHIFT_BY:
 		at = (p->offset < 0 ? first : p->offset);
 		at = max(offset_gaps_shift(&gaps, at, clamp(how->number, -at, max(end - at, 0))), first);
 		break;
-	case TO_LATEST:
-	case TO_DATETIME:		/* nothing is that young: the end */
-	case WAYS:
+	case RESET_TO_LATEST:
+	case RESET_TO_DATETIME:		/* nothing is that young: the end */
+	case RESET_WAYS:
 		break;
 	}
 	return at < 0 || at > end ? end : at < first ? first : at;
@@ -147,7 +140,7 @@ static bool is_position_of_resend(const char *group)
 	return suffix && strcmp(suffix, RESENT_SUFFIX) == 0;
 }
 
-static int commit(struct kc *k, struct kafka_route *group, const struct progress *p, int64_t offset)
+int groups_commit_reset(struct kc *k, struct kafka_route *group, const struct progress *p, int64_t offset)
 {
 	const struct groups_who nobody = { "", -1, .never_expires = is_position_of_resend(group->key) };
 	int16_t code;
@@ -172,7 +165,7 @@ static int move_group(struct kc *k, const struct cli *c, struct kafka_route *rou
 	int status = CLI_OK;
 
 	for (uint32_t i = 0; i < n; i++) {
-		status = cli_has(c, "dry-run") ? CLI_OK : commit(k, route, &v[i], v[i].end);
+		status = cli_has(c, "dry-run") ? CLI_OK : groups_commit_reset(k, route, &v[i], v[i].end);
 		if (status != CLI_OK)
 			break;
 		cli_table_cell(t, "%s", route->key);
@@ -205,7 +198,7 @@ static void note_if_moved(const struct progress *p, int64_t wanted)
 int groups_reset(struct kc *k, const struct cli *c)
 {
 	struct progress *v = NULL;
-	struct reset how = { .way = TO_EARLIEST };
+	struct offset_reset how = { .way = RESET_TO_EARLIEST };
 	struct kafka_route route = route_to_group(c->args[1]);
 	uint32_t n = 0;
 
@@ -213,16 +206,16 @@ int groups_reset(struct kc *k, const struct cli *c)
 		return CLI_USAGE;
 	int status = groups_committed(k, &route, &v, &n);
 	if (status == CLI_OK)
-		status = choose(k, c, &v, &n);
+		status = groups_choose_partitions(k, c, &v, &n);
 	groups_leaders(k, v, n);
 	if (status == CLI_OK && n == 0) {
 		cli_error("the group has committed no offsets", route.key, "Name the topics: --topic TOPIC");
 		status = CLI_FAILED;
 	}
 	for (uint32_t i = 0; i < n && status == CLI_OK; i++) {
-		v[i].end = target(k, &how, &v[i]);
+		v[i].end = groups_find_target(k, &how, &v[i]);
 		status = v[i].end < 0 ? (int)-v[i].end : CLI_OK;
-		if (status == CLI_OK && how.way == TO_OFFSET)
+		if (status == CLI_OK && how.way == RESET_TO_OFFSET)
 			note_if_moved(&v[i], how.number);
 	}
 	int moved = move_group(k, c, &route, v, status == CLI_OK ? n : 0);
@@ -264,7 +257,9 @@ int groups_import(struct kc *k, const struct cli *c)
 		struct progress *p = &v[i];
 
 		status = check_partition(k, p, i > 0 ? p - 1 : NULL, &count);
-		p->end = status == CLI_OK ? target(k, &(struct reset){ TO_OFFSET, p->offset }, p) : -status;
+		const struct offset_reset how = { RESET_TO_OFFSET, p->offset };
+
+		p->end = status == CLI_OK ? groups_find_target(k, &how, p) : -status;
 		status = p->end < 0 ? (int)-p->end : CLI_OK;
 		if (status == CLI_OK)
 			note_if_moved(p, p->offset);

@@ -1,11 +1,16 @@
 /* connection.c - see connection.h. */
 #include "connection.h"
 
+#include <errno.h>
+
 #include "base/assert.h"
 #include "base/conf.h"
 #include "base/minmax.h"
 #include "base/strings.h"
+#include "os/disk/file_os.h"
+#include "tools/dev/variables/jaas_file.h"
 
+#define JAAS_OPTION "-Djava.security.auth.login.config"
 #define REQUEST_TIMEOUT_MIN_MS 1000
 
 void connection_read(const struct cli *c, struct client_config *ret)
@@ -62,25 +67,55 @@ static void set_bootstrap(const struct cli *c, struct client_config *config)
 	buf_release(&list);
 }
 
+/* Without sasl.jaas.config, a Java client logs in by the section KafkaClient of the JAAS file that KAFKA_OPTS names. */
+static void add_jaas_file(const struct cli *c, struct client_config *config)
+{
+	const char *protocol = client_config_get(config, "security.protocol"), *options = cli_variable("KAFKA_OPTS");
+	const char *option = options ? strstr(options, JAAS_OPTION) : NULL;
+	struct jaas_section section = { 0 };
+
+	if (!option || !protocol || !strcasestr(protocol, "SASL") || client_config_get(config, "sasl.jaas.config"))
+		return;
+	option += strlen(JAAS_OPTION);
+	option += strspn(option, "=\"'");
+	char *path = mem_strdup(option, strcspn(option, " \t\r\n\"'")), *text = file_read_text(path, NULL);
+	const char *why = text ? jaas_file_find_client(text, &section) : strerror(errno);
+
+	if (why)
+		arguments_refuse(c, "the JAAS file %s of KAFKA_OPTS cannot be used: %s", path, why);
+	if (section.plain_entry)
+		properties_set(&config->properties, "sasl.jaas.config", strlen("sasl.jaas.config"), section.plain_entry);
+	mem_free(section.plain_entry);
+	mem_free(text);
+	mem_free(path);
+}
+
 struct kc *connection_open(const struct cli *c, struct client_config *config, const char *client_id, int64_t wait_ms)
 {
-	int64_t timeout_ms = connection_take_ms(c, config, "default.api.timeout.ms", CONNECTION_TIMEOUT_MS);
+	int64_t timeout_ms = connection_take_ms(c, config, CONNECTION_TIMEOUT, CONNECTION_TIMEOUT_MS);
 
 	set_bootstrap(c, config);
+	add_jaas_file(c, config);
 	client_config_apply(config);
 	if (!config->client_id)
 		config->client_id = client_id;
 	return kc_open_waiting(config, (int)clamp(timeout_ms, REQUEST_TIMEOUT_MIN_MS, INT32_MAX / 2), wait_ms);
 }
 
-int connection_run(const struct cli *c, int (*run)(struct kc *k, const struct cli *c))
+struct kc *connection_open_admin(const struct cli *c)
 {
 	struct client_config config;
 
 	connection_read(c, &config);
 	(void)connection_take(&config, "request.timeout.ms");	/* Kafka retries until default.api.timeout.ms */
-	int64_t wait_ms = connection_take_ms(c, &config, "default.api.timeout.ms", CONNECTION_TIMEOUT_MS);
-	struct kc *k = connection_open(c, &config, "adminclient-1", wait_ms);
+	int64_t wait_ms = connection_take_ms(c, &config, CONNECTION_TIMEOUT, CONNECTION_TIMEOUT_MS);
+
+	return connection_open(c, &config, CONNECTION_ADMIN_ID, wait_ms);
+}
+
+int connection_run(const struct cli *c, int (*run)(struct kc *k, const struct cli *c))
+{
+	struct kc *k = connection_open_admin(c);
 
 	if (!k)
 		return CLI_UNREACHABLE;

@@ -4,7 +4,9 @@
 #include <inttypes.h>
 
 #include "arguments.h"
+#include "base/be.h"
 #include "base/strings.h"
+#include "java_text.h"
 #include "tools/records/schemas.h"
 
 #define DESERIALIZER_PACKAGE "org.apache.kafka.common.serialization."
@@ -87,8 +89,30 @@ void formatter_free(struct formatter *formatter)
 	mem_free(formatter);
 }
 
+static void add_real(struct formatter *f, struct bytes data)
+{
+	char text[JAVA_REAL_BYTES];
+	double number;
+	float small;
+
+	if (data.len == sizeof small) {
+		memcpy(&small, &(uint32_t){ be32_get(data.p) }, sizeof small);
+		number = small;
+	} else {
+		memcpy(&number, &(uint64_t){ be64_get(data.p) }, sizeof number);
+	}
+	buf_put_str(&f->line, str_of(java_format_real(number, data.len == sizeof small, text)));
+}
+
 static bool add_data(struct formatter *f, enum column column, struct bytes data)
 {
+	bool is_double = f->types[column] == PRIMITIVE_DOUBLE && data.len == sizeof(double);
+	bool is_float = f->types[column] == PRIMITIVE_FLOAT && data.len == sizeof(float);
+
+	if (is_double || is_float) {
+		add_real(f, data);
+		return true;
+	}
 	if (data.len >= 0 && f->types[column] != PRIMITIVE_NONE)
 		return primitive_decode(f->types[column], data, &f->line, f->why);
 	buf_put_str(&f->line, data.len < 0 ? f->null_literal : str_of_bytes(data));

@@ -359,7 +359,7 @@ int kafka_cub(int argc, char **argv)
 	int64_t expected = read_count(&c, 1), wait_ms = read_count(&c, 2) * 1000, deadline_ms = now_ms() + wait_ms;
 
 	connection_read(&c, &config);
-	struct kc *k = connection_open(&c, &config, "adminclient-1", wait_ms);
+	struct kc *k = connection_open(&c, &config, CONNECTION_ADMIN_ID, wait_ms);
 
 	if (!k)
 		return CLI_UNREACHABLE;

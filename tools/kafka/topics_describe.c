@@ -178,7 +178,8 @@ static void print_summary(const struct cli *c, const listed_topic *topic, const 
 	printf("\tPartitionCount: %d\tReplicationFactor: %d\tConfigs: ", topic->partitions_n,
 	       replication_factor(first));
 	for (int32_t i = 0; i < n; i++)
-		printf("%s%.*s=%.*s", i > 0 ? "," : "", TEXT_STR(configs[i].name), TEXT_STR(configs[i].value));
+		printable_print(stdout, "%s%.*s=%.*s", i > 0 ? "," : "", TEXT_STR(configs[i].name),
+				TEXT_STR(configs[i].value));
 	putchar('\n');
 }
 

@@ -122,6 +122,24 @@ static int list_users(struct kc *k, const struct cli *c)
 	return CLI_OK;
 }
 
+scram_upsertion users_make_upsertion(struct kc *k, const char *user, const char *password,
+				     enum scram_mechanism mechanism, int32_t iterations)
+{
+	uint8_t *salt = admin_command_alloc(k, SALT_BYTES, 1), *salted = admin_command_alloc(k, DIGEST_BYTES_MAX, 1);
+	enum digest digest = scram_digest(mechanism);
+	const scram_upsertion upsertion = {
+		.name = str_of(user),
+		.mechanism = (int8_t)mechanism,
+		.iterations = iterations,
+		.salt = { salt, SALT_BYTES },
+		.salted_password = { salted, digest_bytes(digest) },
+	};
+
+	crypto_os()->random(salt, SALT_BYTES);
+	crypto_os()->pbkdf2(digest, bytes_of_str(str_of(password)), upsertion.salt, iterations, salted);
+	return upsertion;
+}
+
 static int send_alteration(struct kc *k, const struct alter_user_scram_credentials_request *q, bool *ret_is_too_much)
 {
 	struct alter_user_scram_credentials_response r;

@@ -18,6 +18,12 @@ int users_read_password(const struct cli *c, char ret[PASSWORD_BYTES]);
 int users_store_password_of(struct kc *k, const struct cli *c, const char *user, const char *password,
 			    enum scram_mechanism only);
 
+typedef struct alter_user_scram_credentials_request_scram_credential_upsertion scram_upsertion;
+
+/* With a new salt. It points to the user's name, and into the client's arena. */
+scram_upsertion users_make_upsertion(struct kc *k, const char *user, const char *password,
+				     enum scram_mechanism mechanism, int32_t iterations);
+
 /* That of --mechanism, or 0. Ends the program if the option names neither. */
 enum scram_mechanism users_mechanism_option(const struct cli *c);
 const char *users_mechanism_name(enum scram_mechanism mechanism);

@@ -6,12 +6,31 @@ import subprocess
 from harness.cluster import BUILD
 from harness.timing import scaled
 
+MOLDAU = os.path.abspath(os.path.join(BUILD, "moldau"))
+# The classes that Kafka's scripts start, below org.apache.kafka.tools.
+JAVA_CLASSES = {
+    "kafka-acls": "AclCommand",
+    "kafka-broker-api-versions": "BrokerApiVersionsCommand",
+    "kafka-cluster": "ClusterTool",
+    "kafka-configs": "ConfigCommand",
+    "kafka-console-consumer": "consumer.ConsoleConsumer",
+    "kafka-console-producer": "ConsoleProducer",
+    "kafka-consumer-groups": "consumer.group.ConsumerGroupCommand",
+    "kafka-get-offsets": "GetOffsetShell",
+    "kafka-metadata-quorum": "MetadataQuorumCommand",
+    "kafka-topics": "TopicCommand",
+}
+
+
+def split_line(line: str, bootstrap: str | None) -> list[str]:
+    """The line begins with the tool's name. The bootstrap address, if there is one, goes where the tool wants it."""
+    words = shlex.split(line)
+    place = 2 if words[0] == "kafka-cluster" else 1
+    return words[:place] + (["--bootstrap-server", bootstrap] if bootstrap else []) + words[place:]
+
 
 def start_tool(line: str, bootstrap: str | None, **options) -> subprocess.Popen:
-    """The line begins with the tool's name. The bootstrap address, if there is one, follows that name."""
-    name, *words = shlex.split(line)
-    address = ["--bootstrap-server", bootstrap] if bootstrap else []
-    return subprocess.Popen([name, *address, *words], executable=os.path.join(BUILD, "moldau"), text=True,
+    return subprocess.Popen(split_line(line, bootstrap), executable=MOLDAU, text=True,
                             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, **options)
 
 

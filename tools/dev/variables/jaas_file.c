@@ -58,12 +58,19 @@ static bool is_module_without_users(struct str module)
 	return false;
 }
 
+static bool is_wanted_module(const struct jaas_section *section, struct str module)
+{
+	if (section->takes_scram && str_is(module, "org.apache.kafka.common.security.scram.ScramLoginModule"))
+		return true;
+	return str_is(module, JAAS_PLAIN_MODULE);
+}
+
 static const char *read_entry(struct str entry, struct jaas_section *section)
 {
 	struct jaas jaas;
 	const char *why = jaas_parse(entry, &jaas);
 
-	if (!why && str_is(jaas.module, JAAS_PLAIN_MODULE)) {
+	if (!why && is_wanted_module(section, jaas.module)) {
 		if (section->plain_entry)
 			why = "a section names PlainLoginModule twice";
 		else
@@ -126,13 +133,23 @@ static const char *read_sections(const char *at, const char *wanted, struct jaas
 	}
 }
 
-const char *jaas_file_find(const char *text, const char *section, struct jaas_section *ret)
+static const char *find_section(const char *text, const char *section, struct jaas_section *ret)
 {
 	char *copy = mem_strdup(text, strlen(text));
-
-	*ret = (struct jaas_section){ 0 };
 	const char *why = blank_comments(copy) ? read_sections(copy, section, ret) : "a comment is not closed";
 
 	mem_free(copy);
 	return why;
+}
+
+const char *jaas_file_find(const char *text, const char *section, struct jaas_section *ret)
+{
+	*ret = (struct jaas_section){ 0 };
+	return find_section(text, section, ret);
+}
+
+const char *jaas_file_find_client(const char *text, struct jaas_section *ret)
+{
+	*ret = (struct jaas_section){ .takes_scram = true };
+	return find_section(text, "KafkaClient", ret);
 }

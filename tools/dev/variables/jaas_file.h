@@ -10,6 +10,7 @@
 
 struct jaas_section {
 	bool exists;
+	bool takes_scram;		/* plain_entry may be that of ScramLoginModule too */
 	char *plain_entry;		/* as a value of sasl.jaas.config (mem_free); NULL: the section has none */
 };
 
@@ -18,5 +19,7 @@ struct jaas_section {
  * Kafka's own is an error. The caller frees ret->plain_entry in either case.
  */
 const char *jaas_file_find(const char *text, const char *section, struct jaas_section *ret);
+/* The same for the section KafkaClient, whose entry may be for PLAIN or for SCRAM. */
+const char *jaas_file_find_client(const char *text, struct jaas_section *ret);
 
 #endif

@@ -1,0 +1,40 @@
+/* config_requests.c - see config_requests.h. */
+#include "config_requests.h"
+
+#include "admin_command.h"
+
+static int fail_on_response(const char *what)
+{
+	cli_error(what, "the broker's response is not valid", NULL);
+	return CLI_FAILED;
+}
+
+int config_requests_describe(struct kc *k, const struct config_resource *resource, struct str *names, int32_t names_n,
+			     bool with_synonyms, struct describe_configs_response_describe_configs_result **ret)
+{
+	static const char what[] = "cannot describe the settings";
+	struct describe_configs_request_describe_configs_resource asked = { resource->type, resource->name, names, names_n };
+	const struct describe_configs_request request = { &asked, 1, .include_synonyms = with_synonyms };
+	struct describe_configs_response response;
+	int status = admin_command_call(k, resource->node, KAFKA_DESCRIBE_CONFIGS, &request, &response, what);
+
+	if (status != CLI_OK)
+		return status;
+	*ret = response.results;
+	return response.results_n == 1 ? CLI_OK : fail_on_response(what);
+}
+
+int config_requests_alter(struct kc *k, const struct config_resource *resource, config_change *changes, int32_t n,
+			  struct incremental_alter_configs_response_alter_configs_resource_response **ret)
+{
+	static const char what[] = "cannot change the settings";
+	struct incremental_alter_configs_request_alter_configs_resource altered = { resource->type, resource->name, changes, n };
+	const struct incremental_alter_configs_request request = { .resources = &altered, .resources_n = 1 };
+	struct incremental_alter_configs_response response;
+	int status = admin_command_call(k, resource->node, KAFKA_INCREMENTAL_ALTER_CONFIGS, &request, &response, what);
+
+	if (status != CLI_OK)
+		return status;
+	*ret = response.responses;
+	return response.responses_n == 1 ? CLI_OK : fail_on_response(what);
+}

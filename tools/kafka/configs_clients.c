@@ -1,0 +1,280 @@
+/* configs_clients.c - kafka-configs for the quotas of users, clients and addresses, and for SCRAM credentials. */
+#include <stdlib.h>
+
+#include "auth/entry_check.h"
+#include "base/conf.h"
+#include "base/strings.h"
+#include "base/text.h"
+#include "configs.h"
+#include "errors.h"
+#include "java_text.h"
+#include "tools/users/propagation.h"
+#include "tools/users/users.h"
+#include "wire/kafka_error.h"
+
+enum { MATCH_EXACT, MATCH_DEFAULT, MATCH_ANY };
+
+typedef struct describe_client_quotas_response_entry_data quota_entry;
+typedef struct describe_client_quotas_response_value_data quota_value;
+typedef struct alter_client_quotas_request_op_data quota_change;
+typedef struct describe_user_scram_credentials_response_describe_user_scram_credentials_result described_user;
+
+static const struct entity *find_entity(const struct config_job *job, const char *type)
+{
+	for (int i = 0; i < job->entities_n; i++)
+		if (strcmp(job->entities[i].type->name, type) == 0)
+			return &job->entities[i];
+	return NULL;
+}
+
+static struct str get_quota_name(const struct entity *entity)
+{
+	return entity->name && entity->name[0] ? str_of(entity->name) : STR_NULL;
+}
+
+/* ---- quotas ---- */
+
+static int load_quotas(struct kc *k, const struct config_job *job, struct describe_client_quotas_response *ret)
+{
+	struct describe_client_quotas_request_component_data components[2];
+	const struct describe_client_quotas_request request = { components, job->entities_n, .strict = true };
+
+	for (int i = 0; i < job->entities_n; i++) {
+		const struct entity *entity = &job->entities[i];
+
+		components[i].entity_type = str_of(entity->type->quota_entity);
+		components[i].match = get_quota_name(entity);
+		components[i].match_type = MATCH_ANY;
+		if (entity->name)
+			components[i].match_type = entity->name[0] ? MATCH_EXACT : MATCH_DEFAULT;
+	}
+	int status = admin_command_call(k, KC_ANY, KAFKA_DESCRIBE_CLIENT_QUOTAS, &request, ret, "cannot list quotas");
+
+	if (status == CLI_OK && ret->error_code != KAFKA_NONE)
+		return errors_report(ret->error_code, ret->error_message);
+	return status;
+}
+
+static void print_quota_entity(const quota_entry *entry)
+{
+	const char *separator = "";
+
+	for (enum quota_entity_type type = 0; type < QUOTA_ENTITY_N; type++)
+		for (int32_t i = 0; i < entry->entity_n; i++) {
+			const char *label = type == QUOTA_USER ? "user-principal" : quota_entity_name(type);
+			struct str name = entry->entity[i].entity_name;
+
+			if (!str_is(entry->entity[i].entity_type, quota_entity_name(type)))
+				continue;
+			if (name.len > 0)
+				printable_print(stdout, "%s%s '%.*s'", separator, label, TEXT_STR(name));
+			else
+				printf("%sthe default %s", separator, label);
+			separator = ", ";
+		}
+}
+
+static int compare_values(const void *a, const void *b)
+{
+	return str_cmp(((const quota_value *)a)->key, ((const quota_value *)b)->key);
+}
+
+static void print_quotas(quota_entry *entry)
+{
+	char number[JAVA_REAL_BYTES];
+
+	printf("Quota configs for ");
+	print_quota_entity(entry);
+	printf(" are ");
+	if (entry->values_n > 1)
+		qsort(entry->values, (size_t)entry->values_n, sizeof *entry->values, compare_values);
+	for (int32_t i = 0; i < entry->values_n; i++)
+		printable_print(stdout, "%s%.*s=%s", i > 0 ? ", " : "", TEXT_STR(entry->values[i].key),
+				java_format_real(entry->values[i].value, false, number));
+	putchar('\n');
+}
+
+/* The broker accepts the removal of a quota that is not set, which would hide a mistyped name. */
+static int check_deleted_quotas(struct kc *k, const struct config_job *job)
+{
+	struct describe_client_quotas_response response;
+	int status = job->deleted.n > 0 ? load_quotas(k, job, &response) : CLI_OK;
+
+	for (uint32_t i = 0; status == CLI_OK && i < job->deleted.n; i++) {
+		bool is_set = false;
+
+		for (int32_t v = 0; response.entries_n > 0 && v < response.entries[0].values_n; v++)
+			is_set |= str_is(response.entries[0].values[v].key, job->deleted.v[i].name);
+		if (is_set)
+			continue;
+		printable_line(stderr, "Invalid config(s): %s", job->deleted.v[i].name);
+		status = CLI_FAILED;
+	}
+	return status;
+}
+
+static int alter_quotas(struct kc *k, const struct config_job *job)
+{
+	struct alter_client_quotas_request_entity_data entity[2];
+	quota_change *changes = admin_command_alloc(k, job->added.n + job->deleted.n, sizeof *changes);
+	struct alter_client_quotas_request_entry_data entry = { entity, job->entities_n, changes, 0 };
+	struct alter_client_quotas_request request = { .entries = &entry, .entries_n = 1 };
+	struct alter_client_quotas_response response;
+
+	for (int i = 0; i < job->entities_n; i++) {
+		entity[i].entity_type = str_of(job->entities[i].type->quota_entity);
+		entity[i].entity_name = get_quota_name(&job->entities[i]);
+	}
+	for (uint32_t i = 0; i < job->added.n; i++) {
+		changes[entry.ops_n].key = str_of(job->added.v[i].name);
+		if (!conf_parse_double(str_of(job->added.v[i].value), &changes[entry.ops_n++].value))
+			arguments_refuse(job->c, "%s is not a quota with a number as its value", job->added.v[i].name);
+	}
+	for (uint32_t i = 0; i < job->deleted.n; i++)
+		changes[entry.ops_n++] = (quota_change){ .key = str_of(job->deleted.v[i].name), .remove = true };
+	const char *reason = entry_check_request(KAFKA_ALTER_CLIENT_QUOTAS, &request);
+	int status = check_deleted_quotas(k, job);
+
+	if (reason)
+		printable_line(stderr, "Warning: this quota will never apply: %s", reason);
+	if (status == CLI_OK)
+		status = admin_command_call(k, KC_ANY, KAFKA_ALTER_CLIENT_QUOTAS, &request, &response,
+					    "cannot change the quota");
+	if (status == CLI_OK && response.entries_n > 0 && response.entries[0].error_code != KAFKA_NONE)
+		return errors_report(response.entries[0].error_code, response.entries[0].error_message);
+	return status;
+}
+
+/* ---- SCRAM credentials ---- */
+
+/* 0: the config is no mechanism's name. */
+static enum scram_mechanism find_mechanism(const char *name)
+{
+	for (enum scram_mechanism mechanism = SCRAM_SHA_256; mechanism <= SCRAM_SHA_512; mechanism++)
+		if (strcmp(name, users_mechanism_name(mechanism)) == 0)
+			return mechanism;
+	return 0;
+}
+
+static void print_credentials(const described_user *user)
+{
+	printable_print(stdout, "SCRAM credential configs for user-principal '%.*s' are ", TEXT_STR(user->user));
+	for (int32_t i = 0; i < user->credential_infos_n; i++) {
+		int8_t mechanism = user->credential_infos[i].mechanism;
+		bool is_known = mechanism == SCRAM_SHA_256 || mechanism == SCRAM_SHA_512;
+
+		printf("%s%s=iterations=%d", i > 0 ? ", " : "",
+		       is_known ? users_mechanism_name((enum scram_mechanism)mechanism) : "UNKNOWN",
+		       user->credential_infos[i].iterations);
+	}
+	putchar('\n');
+}
+
+static int describe_credentials(struct kc *k, const char *user)
+{
+	struct describe_user_scram_credentials_request_user_name name = { str_of(user) };
+	const struct describe_user_scram_credentials_request request = { &name, user ? 1 : -1 };
+	struct describe_user_scram_credentials_response response;
+	int status = admin_command_call(k, KC_ANY, KAFKA_DESCRIBE_USER_SCRAM_CREDENTIALS, &request, &response,
+					"cannot list users");
+
+	if (status == CLI_OK && response.error_code != KAFKA_NONE)
+		return errors_report(response.error_code, response.error_message);
+	for (int32_t i = 0; status == CLI_OK && i < response.results_n; i++)
+		if (response.results[i].error_code == KAFKA_NONE)
+			print_credentials(&response.results[i]);
+		else if (response.results[i].error_code != KAFKA_RESOURCE_NOT_FOUND)
+			status = errors_report(response.results[i].error_code, response.results[i].error_message);
+	return status;
+}
+
+/* The value is [iterations=N,]password=TEXT. Returns the password. */
+static const char *parse_credential(const struct cli *c, const struct property *config, int32_t *ret_iterations)
+{
+	struct str rest = str_of(config->value);
+	int64_t iterations = -1;
+	bool is_valid = !str_skip_prefix(&rest, "iterations=") || conf_parse_int(str_next_field(&rest, ','), &iterations);
+
+	if (!is_valid || rest.len < 0 || !str_skip_prefix(&rest, "password=") || rest.len == 0)
+		arguments_refuse(c, "write %s=[password=SECRET] or %s=[iterations=8192,password=SECRET]", config->name,
+				 config->name);
+	if (iterations == -1)
+		iterations = SCRAM_ITERATIONS_MIN;
+	if (iterations < SCRAM_ITERATIONS_MIN || iterations > SCRAM_ITERATIONS_MAX)
+		arguments_refuse(c, "the iterations must be from %d to %d", SCRAM_ITERATIONS_MIN, SCRAM_ITERATIONS_MAX);
+	*ret_iterations = (int32_t)iterations;
+	return rest.p;
+}
+
+static int alter_credentials(struct kc *k, const struct config_job *job)
+{
+	struct alter_user_scram_credentials_request_scram_credential_deletion deletions[2];
+	scram_upsertion upsertions[2];
+	struct alter_user_scram_credentials_request request = { deletions, 0, upsertions, 0 };
+	struct alter_user_scram_credentials_response response;
+	const char *user = job->entities[0].name, *reason = entry_check_user(str_of(user));
+
+	for (enum scram_mechanism mechanism = SCRAM_SHA_256; mechanism <= SCRAM_SHA_512; mechanism++) {
+		const struct property *added = properties_find(&job->added, users_mechanism_name(mechanism));
+		int32_t iterations;
+
+		if (properties_find(&job->deleted, users_mechanism_name(mechanism))) {
+			deletions[request.deletions_n].name = str_of(user);
+			deletions[request.deletions_n++].mechanism = (int8_t)mechanism;
+		}
+		if (!added)
+			continue;
+		const char *password = parse_credential(job->c, added, &iterations);
+
+		upsertions[request.upsertions_n++] = users_make_upsertion(k, user, password, mechanism, iterations);
+	}
+	if (reason && request.upsertions_n > 0)
+		printable_line(stderr, "Warning: this user's name looks wrong: %s", reason);
+	struct propagation propagation = propagation_begin(k);
+	int status = admin_command_call(k, KC_ANY, KAFKA_ALTER_USER_SCRAM_CREDENTIALS, &request, &response,
+					"cannot change the user");
+
+	for (int32_t i = 0; status == CLI_OK && i < response.results_n; i++)
+		if (response.results[i].error_code != KAFKA_NONE)
+			status = errors_report(response.results[i].error_code, response.results[i].error_message);
+	return status == CLI_OK ? propagation_wait(&propagation) : status;
+}
+
+/* ---- both ---- */
+
+int configs_describe_clients(struct kc *k, const struct config_job *job)
+{
+	const struct entity *user = job->entities_n == 1 ? find_entity(job, "users") : NULL;
+	struct describe_client_quotas_response response;
+	int status = load_quotas(k, job, &response);
+
+	if (status != CLI_OK)
+		return status;
+	for (int32_t i = 0; i < response.entries_n; i++)
+		print_quotas(&response.entries[i]);
+	if (!user || (user->name && !user->name[0]))
+		return CLI_OK;
+	return describe_credentials(k, user->name);
+}
+
+static uint32_t count_credentials(const struct properties *configs)
+{
+	uint32_t n = 0;
+
+	for (uint32_t i = 0; i < configs->n; i++)
+		n += find_mechanism(configs->v[i].name) != 0;
+	return n;
+}
+
+int configs_alter_client(struct kc *k, const struct config_job *job)
+{
+	uint32_t credentials = count_credentials(&job->added) + count_credentials(&job->deleted);
+
+	if (credentials == 0)
+		return alter_quotas(k, job);
+	if (job->entities_n > 1 || !find_entity(job, "users") || !job->entities[0].name[0])
+		arguments_refuse(job->c, "only a single user with a name has SCRAM credentials");
+	if (credentials < job->added.n + job->deleted.n)
+		arguments_refuse(job->c, "change SCRAM credentials and quotas in separate commands");
+	return alter_credentials(k, job);
+}
