@@ -118,3 +118,11 @@ tests_fuzz_fuzz_hosts_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ) -Wl,--wrap=arena_allo
 tests_fuzz_fuzz_hosts_LDADD = $(OS_LIBS) $(CONF_LIBS) $(BASE_LIBS) $(JANSSON_LIBS)
 EXTRA_DIST += tests/fuzz/corpus/hosts
 TESTS += tests/fuzz/fuzz_hosts
+
+check_PROGRAMS += tests/fuzz/fuzz_kafka_tools
+tests_fuzz_fuzz_kafka_tools_SOURCES = %D%/fuzz_kafka_tools.c tools/kafka/java_text.c tools/kafka/line_reader.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_kafka_tools_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/kafka_tools"'
+tests_fuzz_fuzz_kafka_tools_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
+tests_fuzz_fuzz_kafka_tools_LDADD = $(CONF_LIBS) $(BASE_LIBS)
+EXTRA_DIST += tests/fuzz/corpus/kafka_tools
+TESTS += tests/fuzz/fuzz_kafka_tools

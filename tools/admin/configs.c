@@ -4,7 +4,7 @@
 #include "admin_command.h"
 #include "base/conf.h"
 #include "base/strings.h"
-#include "config_requests.h"
+#include "requests.h"
 #include "read_back.h"
 #include "record_settings.h"
 
@@ -132,7 +132,7 @@ static int print_settings(struct kc *k, const struct cli *c, const struct resour
 
 		names[i - 1] = str_next_field(&argument, '=');
 	}
-	int status = config_requests_describe(k, &asked, names, names_n, false, &result);
+	int status = requests_describe_configs(k, &asked, names, names_n, false, &result);
 
 	if (status != CLI_OK)
 		return status;
@@ -191,7 +191,7 @@ static int alter_settings(struct kc *k, const struct cli *c, int8_t operation)
 		return status;
 	const struct config_resource altered = { resource.type, resource.name, resource.node };
 
-	status = config_requests_alter(k, &altered, changes, c->n_args - 1, &result);
+	status = requests_alter_configs(k, &altered, changes, c->n_args - 1, &result);
 	if (status == CLI_OK && result->error_code != 0)
 		return report_refusal(result->error_code, result->error_message);
 	return status == CLI_OK ? print_settings(k, c, &resource) : status;

@@ -3,7 +3,7 @@
 
 #include <unistd.h>
 
-#include "tools/admin/topic_requests.h"
+#include "tools/admin/requests.h"
 #include "tools/route.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
@@ -114,7 +114,7 @@ int topic_deletion_command(struct kc *k, const struct cli *c)
 		return CLI_FAILED;
 	for (int i = 1; i < c->n_args; i++)
 		names[i - 1] = str_of(c->args[i]);
-	int err = topic_requests_delete(k, names, c->n_args - 1, &r);
+	int err = requests_delete_topics(k, names, c->n_args - 1, &r);
 	if (err != OK)
 		return kc_fail(k, "cannot delete the topic", err);
 	for (int32_t i = 0; i < r.responses_n; i++) {

@@ -10,7 +10,7 @@
 #include "tools/admin/topic_move.h"
 #include "tools/admin/cluster_admin.h"
 #include "tools/admin/topic_offsets.h"
-#include "tools/admin/topic_requests.h"
+#include "tools/admin/requests.h"
 #include "tools/admin/topic_sizes.h"
 #include "tools/backup/restore.h"
 #include "tools/kclient.h"
@@ -168,27 +168,26 @@ static void add_partition_rows(struct cli_table *t, const char *topic, const jso
 }
 
 /* The settings of a topic, those of the broker that it has among them. */
-static int read_configs(struct kc *k, const char *topic, struct describe_configs_response *r)
+static int read_configs(struct kc *k, const char *topic, struct describe_configs_response_describe_configs_result **ret)
 {
-	int err = topic_requests_describe_configs(k, topic, r);
+	const struct config_resource resource = { RESOURCE_TOPIC, str_of(topic), KC_ANY };
+	int status = requests_describe_configs(k, &resource, NULL, -1, false, ret);
 
-	if (err != OK)
-		return kc_fail(k, "cannot describe the topic's settings", err);
-	if (r->results[0].error_code != 0)
-		return kc_refused(topic, r->results[0].error_code, r->results[0].error_message);
-	return CLI_OK;
+	if (status == CLI_OK && (*ret)->error_code != 0)
+		return kc_refused(topic, (*ret)->error_code, (*ret)->error_message);
+	return status;
 }
 
 /* What the topic itself sets, not the broker for all. */
 static int topic_configs(struct kc *k, const char *topic, struct cli_table *t, json_t *to)
 {
-	struct describe_configs_response r;
+	struct describe_configs_response_describe_configs_result *r;
 	int status = read_configs(k, topic, &r);
 
 	if (status != CLI_OK)
 		return status;
-	for (int32_t i = 0; i < r.results[0].configs_n; i++) {
-		struct describe_configs_response_describe_configs_resource_result *x = &r.results[0].configs[i];
+	for (int32_t i = 0; i < r->configs_n; i++) {
+		struct describe_configs_response_describe_configs_resource_result *x = &r->configs[i];
 		char name[256];
 
 		if (x->config_source != SOURCE_TOPIC)
@@ -393,7 +392,7 @@ static int create(struct kc *k, const struct cli *c)
 		t->configs = configs;
 		t->configs_n = n;
 	}
-	int err = topic_requests_create(k, topics, c->n_args - 1, &r);
+	int err = requests_create_topics(k, topics, c->n_args - 1, &r);
 	if (err != OK)
 		return kc_fail(k, "cannot create the topic", err);
 	for (int32_t i = 0; i < r.topics_n; i++) {
@@ -418,15 +417,15 @@ static int create(struct kc *k, const struct cli *c)
 /* As Kafka, the broker takes the reset of a name that is none: nothing happens, and that would look like success. */
 static int check_resets(struct kc *k, const struct cli *c)
 {
-	struct describe_configs_response r;
+	struct describe_configs_response_describe_configs_result *r;
 	const char *name;
 	int status = read_configs(k, c->args[1], &r);
 
 	for (int i = 0; status == CLI_OK && (name = cli_values(c, "reset", i)) != NULL; i++) {
 		bool known = false;
 
-		for (int32_t s = 0; s < r.results[0].configs_n; s++)
-			known |= str_is(r.results[0].configs[s].name, name);
+		for (int32_t s = 0; s < r->configs_n; s++)
+			known |= str_is(r->configs[s].name, name);
 		if (!known)
 			status = kc_refused(name, KAFKA_INVALID_CONFIG, STR("there is no such setting of a topic"));
 	}
@@ -491,7 +490,7 @@ static int add_partitions(struct kc *k, const struct cli *c)
 	t.name = str_of(c->args[1]);
 	t.count = (int32_t)cli_number(c, "partitions", 1, 1, 100000);
 	t.assignments_n = -1;
-	int err = topic_requests_add_partitions(k, &t, &r);
+	int err = requests_add_partitions(k, &t, &r);
 	if (err != OK)
 		return kc_fail(k, "cannot add partitions", err);
 	if (r.results_n != 1 || r.results[0].error_code != 0)

@@ -252,17 +252,3 @@ void arguments_read_properties(const struct cli *c, const char *file_option, con
 		properties_set(list, pair, len, pair[len] ? pair + len + 1 : "");
 	}
 }
-
-const char *arguments_get_text(const struct properties *list, const char *name, const char *fallback)
-{
-	const struct property *property = properties_find(list, name);
-
-	return property ? property->value : fallback;
-}
-
-bool arguments_get_flag(const struct properties *list, const char *name, bool fallback)
-{
-	const char *value = arguments_get_text(list, name, NULL);
-
-	return value ? str_is_nocase(conf_trim(str_of(value)), "true") : fallback;
-}

@@ -41,8 +41,5 @@ void arguments_depend(const struct cli *c, const char *option, const char *list)
 /* Adds the properties of the file that one option names, and then the NAME=VALUE pairs of another, which may be NULL. */
 void arguments_read_properties(const struct cli *c, const char *file_option, const char *pair_option,
 			       struct properties *list);
-const char *arguments_get_text(const struct properties *list, const char *name, const char *fallback);
-/* As Kafka's formatter and reader have it: everything but "true" is false. */
-bool arguments_get_flag(const struct properties *list, const char *name, bool fallback);
 
 #endif

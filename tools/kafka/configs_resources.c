@@ -6,7 +6,7 @@
 #include "configs.h"
 #include "errors.h"
 #include "tools/admin/admin_command.h"
-#include "tools/admin/config_requests.h"
+#include "tools/admin/requests.h"
 #include "tools/admin/groups.h"
 #include "topic_list.h"
 #include "wire/kafka_error.h"
@@ -159,7 +159,7 @@ static int describe_entity(struct kc *k, const struct cli *c, const struct entit
 			       (int)strlen(type->name) - 1, type->name, name);
 	else
 		printf("Default configs for %s in the cluster are:\n", type->name);
-	int status = config_requests_describe(k, &resource, NULL, -1, true, &result);
+	int status = requests_describe_configs(k, &resource, NULL, -1, true, &result);
 
 	if (status != CLI_OK)
 		return status;
@@ -224,7 +224,7 @@ int configs_alter_resource(struct kc *k, const struct config_job *job)
 		changes[n++] = (config_change){ str_of(job->deleted.v[i].name), OPERATION_DELETE, STR_NULL };
 	for (uint32_t i = 0; i < job->added.n; i++)
 		changes[n++] = (config_change){ str_of(job->added.v[i].name), OPERATION_SET, str_of(job->added.v[i].value) };
-	int status = config_requests_alter(k, &resource, changes, n, &result);
+	int status = requests_alter_configs(k, &resource, changes, n, &result);
 
 	if (status == CLI_OK && result->error_code != KAFKA_NONE)
 		return errors_report(result->error_code, result->error_message);

@@ -7,6 +7,7 @@
 #include "base/be.h"
 #include "base/strings.h"
 #include "java_text.h"
+#include "property_values.h"
 #include "tools/records/schemas.h"
 
 #define DESERIALIZER_PACKAGE "org.apache.kafka.common.serialization."
@@ -66,19 +67,19 @@ struct formatter *formatter_new(const struct cli *c, const struct properties *pr
 {
 	struct formatter *f = mem_alloc(sizeof *f);
 	const char *of_keys =
-		arguments_get_text(properties, "key.deserializer", cli_value(c, "key-deserializer", NULL));
+		property_text(properties, "key.deserializer", cli_value(c, "key-deserializer", NULL));
 	const char *of_values =
-		arguments_get_text(properties, "value.deserializer", cli_value(c, "value-deserializer", NULL));
+		property_text(properties, "value.deserializer", cli_value(c, "value-deserializer", NULL));
 
 	for (int column = 0; column < COLUMNS; column++)
-		f->prints[column] = arguments_get_flag(properties, column_properties[column], column == VALUE);
+		f->prints[column] = property_flag(properties, column_properties[column], column == VALUE);
 	f->types[KEY] = find_deserializer(c, of_keys);
 	f->types[VALUE] = find_deserializer(c, of_values);
-	f->types[HEADERS] = find_deserializer(c, arguments_get_text(properties, "headers.deserializer", NULL));
-	f->key_separator = str_of(arguments_get_text(properties, "key.separator", "\t"));
-	f->line_separator = str_of(arguments_get_text(properties, "line.separator", "\n"));
-	f->headers_separator = str_of(arguments_get_text(properties, "headers.separator", ","));
-	f->null_literal = str_of(arguments_get_text(properties, "null.literal", "null"));
+	f->types[HEADERS] = find_deserializer(c, property_text(properties, "headers.deserializer", NULL));
+	f->key_separator = str_of(property_text(properties, "key.separator", "\t"));
+	f->line_separator = str_of(property_text(properties, "line.separator", "\n"));
+	f->headers_separator = str_of(property_text(properties, "headers.separator", ","));
+	f->null_literal = str_of(property_text(properties, "null.literal", "null"));
 	buf_init(&f->line, LINE_BYTES_MAX);
 	return f;
 }

@@ -3,9 +3,9 @@
 
 #include <ctype.h>
 
-#include "arguments.h"
 #include "base/strings.h"
 #include "base/vector.h"
+#include "property_values.h"
 
 /* Kafka takes headers.separator for a regular expression. Only the escape of a single character is common, as in \|. */
 static bool unescape_separator(struct str *separator)
@@ -20,14 +20,14 @@ static bool unescape_separator(struct str *separator)
 const char *line_reader_init(struct line_reader *reader, const struct properties *properties)
 {
 	*reader = (struct line_reader){
-		.parses_key = arguments_get_flag(properties, "parse.key", false),
-		.parses_headers = arguments_get_flag(properties, "parse.headers", false),
-		.ignores_errors = arguments_get_flag(properties, "ignore.error", false),
-		.key_separator = str_of(arguments_get_text(properties, "key.separator", "\t")),
-		.headers_delimiter = str_of(arguments_get_text(properties, "headers.delimiter", "\t")),
-		.headers_separator = str_of(arguments_get_text(properties, "headers.separator", ",")),
-		.headers_key_separator = str_of(arguments_get_text(properties, "headers.key.separator", ":")),
-		.null_marker = str_of(arguments_get_text(properties, "null.marker", NULL)),
+		.parses_key = property_flag(properties, "parse.key", false),
+		.parses_headers = property_flag(properties, "parse.headers", false),
+		.ignores_errors = property_flag(properties, "ignore.error", false),
+		.key_separator = str_of(property_text(properties, "key.separator", "\t")),
+		.headers_delimiter = str_of(property_text(properties, "headers.delimiter", "\t")),
+		.headers_separator = str_of(property_text(properties, "headers.separator", ",")),
+		.headers_key_separator = str_of(property_text(properties, "headers.key.separator", ":")),
+		.null_marker = str_of(property_text(properties, "null.marker", NULL)),
 	};
 	const struct str marks[] = { reader->headers_delimiter, reader->headers_separator,
 				     reader->headers_key_separator, reader->null_marker };

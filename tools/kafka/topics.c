@@ -10,7 +10,7 @@
 #include "errors.h"
 #include "tools/admin/admin_command.h"
 #include "tools/admin/topic_deletion.h"
-#include "tools/admin/topic_requests.h"
+#include "tools/admin/requests.h"
 #include "wire/kafka_error.h"
 
 /* options: moldau-kafka-tools.1 */
@@ -136,7 +136,7 @@ static int create(struct kc *k, const struct cli *c)
 		return kafka_topics_fail("The replication factor must be between 1 and %d inclusive", INT16_MAX);
 	if (partitions < 1)
 		return kafka_topics_fail("The partitions must be greater than 0");
-	int err = topic_requests_create(k, &topic, 1, &response);
+	int err = requests_create_topics(k, &topic, 1, &response);
 
 	if (err != OK || response.topics_n != 1)
 		return kc_fail(k, "cannot create the topic", err != OK ? err : E_BAD);
@@ -168,7 +168,7 @@ static int add_partitions(struct kc *k, const struct cli *c, const listed_topic 
 	}
 	if (assignments_n == 0)
 		topic.assignments_n = -1;
-	int err = topic_requests_add_partitions(k, &topic, &response);
+	int err = requests_add_partitions(k, &topic, &response);
 
 	if (err != OK || response.results_n != 1)
 		return kc_fail(k, "cannot add partitions", err != OK ? err : E_BAD);
@@ -207,7 +207,7 @@ static int delete_topics(struct kc *k, const struct metadata_response *list)
 		return CLI_FAILED;
 	if (n < list->topics_n)
 		cli_error("the internal topics that match are not deleted", NULL, NULL);
-	int err = topic_requests_delete(k, names, n, &response);
+	int err = requests_delete_topics(k, names, n, &response);
 
 	if (err != OK)
 		return kc_fail(k, "cannot delete the topic", err);

@@ -6,12 +6,13 @@
 #include "base/text.h"
 #include "errors.h"
 #include "tools/admin/admin_command.h"
-#include "tools/admin/topic_requests.h"
+#include "tools/admin/requests.h"
 #include "topics.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
 #define FILTERS "under-replicated-partitions unavailable-partitions under-min-isr-partitions at-min-isr-partitions"
+#define RESOURCE_TOPIC 2
 #define SOURCE_DEFAULT 5		/* DEFAULT_CONFIG */
 #define PAGE_PARTITIONS 2000
 
@@ -185,14 +186,13 @@ static void print_summary(const struct cli *c, const listed_topic *topic, const 
 
 static int print_topic(struct kc *k, const struct cli *c, const listed_topic *topic, const struct partition_view *views)
 {
-	struct describe_configs_response response;
+	const struct config_resource resource = { RESOURCE_TOPIC, topic->name, KC_ANY };
+	struct describe_configs_response_describe_configs_result *result;
 	int64_t min_isr = 1;
-	int err = topic_requests_describe_configs(k, topic->name.p, &response);
+	int status = requests_describe_configs(k, &resource, NULL, -1, false, &result);
 
-	if (err != OK)
-		return kc_fail(k, "cannot describe the topic's configs", err);
-	const struct describe_configs_response_describe_configs_result *result = response.results;
-
+	if (status != CLI_OK)
+		return status;
 	if (result->error_code != KAFKA_NONE)
 		return kafka_topics_fail("%s", errors_describe(result->error_code, result->error_message));
 	for (int32_t i = 0; i < result->configs_n; i++)

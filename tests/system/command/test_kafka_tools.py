@@ -1,16 +1,19 @@
 """Kafka's command line tools as names of the moldau command. tests/interop/kafka-scripts compares them with Kafka's."""
+import os
 import re
 import signal
 
 import pytest
 
-from harness.cluster import Cluster, free_port
+from harness.cluster import Cluster, free_port, wait_for
 from harness.kafka_scripts import run_tool, start_tool
+from harness.secured import AUTHORIZER, SecuredCluster, write_private
 
 
 @pytest.fixture(scope="module")
 def cluster():
-    cluster = Cluster("--set", "group.initial.rebalance.delay.ms=0", workers=1).start()
+    cluster = Cluster("--set", "group.initial.rebalance.delay.ms=0", "--set", f"authorizer.class.name={AUTHORIZER}",
+                      "--set", "super.users=User:ANONYMOUS", workers=1).start()
     yield cluster
     cluster.finish()
 
@@ -77,6 +80,110 @@ def test_the_consumer_waits_for_a_topic_that_matches(cluster, tool):
             consumer.send_signal(signal.SIGTERM)
         assert consumer.stderr.read().endswith("Processed a total of 1 messages\n")
     assert consumer.returncode == 143
+
+
+def test_offsets_are_shown_and_reset(tool):
+    tool("kafka-console-producer --topic lag", "1\n2\n3\n")
+    assert tool("kafka-get-offsets --topic lag").stdout == "lag:0:3\n"
+    reset = "kafka-consumer-groups --reset-offsets --group lag --topic lag --to-offset 1"
+    assert tool(reset).stdout.split()[-4:] == ["lag", "lag", "0", "1"]
+    assert "lag" not in tool("kafka-consumer-groups --list").stdout.split()
+    tool(reset + " --execute")
+    rows = [row.split() for row in tool("kafka-consumer-groups --describe --all-groups").stdout.splitlines()]
+    assert ["lag", "lag", "0", "1", "3", "2", "-", "-", "-"] in rows
+    tool("kafka-consumer-groups --delete --group lag --dry-run", status=1)
+    assert "was successful" in tool("kafka-consumer-groups --delete --group lag").stdout
+
+
+def test_a_group_with_members_is_not_reset(cluster, tool):
+    tool("kafka-console-producer --topic busy", "1\n")
+    with start_tool("kafka-console-consumer --topic busy --group busy --from-beginning", cluster.bootstrap) as member:
+        try:
+            assert member.stdout.readline() == "1\n"
+            refused = tool("kafka-consumer-groups --reset-offsets --group busy --topic busy --to-earliest --execute",
+                           status=1)
+            assert "the current state is Stable" in refused.stdout
+        finally:
+            member.terminate()
+    tool("kafka-consumer-groups --delete --group busy")
+
+
+def test_the_offsets_topic_is_never_deleted(tool):
+    tool("kafka-console-consumer --topic first --group first --timeout-ms 0")
+    tool("kafka-topics --delete --topic '__consumer.*'", status=1)
+    tool("kafka-topics --delete --topic '__consumer.*|first'")
+    assert tool("kafka-topics --list --topic '__consumer.*|first'").stdout == "__consumer_offsets\n"
+
+
+def test_configs_and_quotas(tool):
+    tool("kafka-topics --create --topic tuned")
+    altered = tool("kafka-configs --alter --topic tuned --add-config 'cleanup.policy=[compact,delete],retention.ms=9000'")
+    assert altered.stdout == "Completed updating config for topic tuned.\n"
+    lines = tool("kafka-configs --describe --entity-type topics --entity-name tuned").stdout.splitlines()
+    assert [line.split()[0] for line in lines[1:]] == ["cleanup.policy=compact,delete", "retention.ms=9000"]
+    tool("kafka-configs --alter --client app --add-config producer_byte_rate=10485760")
+    assert tool("kafka-configs --describe --client app").stdout == \
+        "Quota configs for client-id 'app' are producer_byte_rate=1.048576E7\n"
+    tool("kafka-configs --alter --entity-type clients --entity-name '' --add-config producer_byte_rate=1", status=1)
+
+
+def test_acls(tool):
+    tool("kafka-acls --add --allow-principal User:alice --operation DescribeConfigs --topic acl")
+    listed = ("Current ACLs for resource `ResourcePattern(resourceType=TOPIC, name=acl, patternType=LITERAL)`:\n"
+              "\t(principal=User:alice, host=*, operation=DESCRIBE_CONFIGS, permissionType=ALLOW)\n\n")
+    assert "--force" in tool("kafka-acls --remove --topic acl", status=1).stderr
+    tool("kafka-acls --remove --topic acl", "n\n")
+    assert tool("kafka-acls --list").stdout == listed
+    tool("kafka-acls --remove --topic acl", "y\n")
+    assert tool("kafka-acls --list").stdout == ""
+    assert "never match" in tool("kafka-acls --add --deny-principal User:eve --topic 'pii-*'").stderr
+
+
+def test_a_user_of_kafka_configs_logs_in_by_a_jaas_file():
+    cluster = SecuredCluster(1)
+    trust = {"ssl.truststore.type": "PEM", "ssl.truststore.location": cluster.ca.certificate}
+    login = {"security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512"}
+
+    def as_admin(line):
+        result = run_tool(f"{line} --command-config {cluster.admin_properties}", cluster.address("ADMIN"))
+        assert result.returncode == 0, result
+
+    def as_carol(line, password="a=b,c", properties=login | trust):
+        jaas = write_private(f"{cluster.dir}/jaas.conf", "KafkaClient {\n org.apache.kafka.common.security.scram."
+                             f'ScramLoginModule required\n username="carol" password="{password}";\n}};\n')
+        return run_tool(f"{line} --command-config {cluster.properties('carol', properties)}", cluster.address("SCRAM"),
+                        "hello\n", env=os.environ | {"KAFKA_OPTS": f"-Xmx1g -Djava.security.auth.login.config={jaas}"})
+    try:
+        cluster.start()
+        as_admin("kafka-configs --alter --user carol --add-config 'SCRAM-SHA-512=[iterations=8192,password=a=b,c]'")
+        as_admin("kafka-acls --add --allow-principal User:carol --producer --consumer --topic hers --group hers")
+        assert as_carol("kafka-console-producer --topic hers").returncode == 0
+        assert as_carol("kafka-console-consumer --topic hers --from-beginning --max-messages 1").stdout == "hello\n"
+        for tool in "kafka-console-producer", "kafka-console-consumer", "kafka-topics --create":
+            refused = as_carol(tool + " --topic other")
+            assert refused.returncode == 1 and "TopicAuthorizationException" in refused.stderr, refused
+        for refused in as_carol("kafka-topics --list", "wrong"), as_carol("kafka-topics --list", properties=login):
+            assert refused.returncode == 1 and "Check the file of --command-config" in refused.stderr, refused
+    finally:
+        cluster.finish()
+
+
+def test_partitions_of_a_stopped_broker_are_reported(replicated):
+    cluster = replicated(brokers=2)
+    address = cluster.brokers[1].address
+
+    def describe(option):
+        lines = run_tool(f"kafka-topics --describe --topic 'both|second' --{option}-partitions", address).stdout
+        return [line.split("\t")[1:4:2] for line in lines.splitlines()]
+    assert run_tool("kafka-topics --create --topic both --replica-assignment 1:2", address).returncode == 0
+    assert run_tool("kafka-topics --create --topic second --replica-assignment 2", address).returncode == 0
+    wait_for("all replicas are in sync", lambda: describe("under-replicated") == describe("unavailable") == [])
+    cluster.brokers[2].stop()
+    wait_for("the leader is gone", lambda: describe("unavailable") == [["Topic: second", "Leader: none"]])
+    wait_for("the ISR shrinks", lambda: ["Topic: both", "Leader: 1"] in describe("under-replicated"))
+    offsets = run_tool("kafka-get-offsets --topic 'both|second'", address)
+    assert (offsets.returncode, offsets.stdout) == (1, "both:0:0\n") and "second-0" in offsets.stderr
+    assert run_tool("cub kafka-ready 2 0", address).returncode == 1
 
 
 def test_health_checks(tool):

@@ -1,7 +1,30 @@
-/* config_requests.c - see config_requests.h. */
-#include "config_requests.h"
+/* requests.c - see requests.h. */
+#include "requests.h"
 
 #include "admin_command.h"
+
+int requests_create_topics(struct kc *k, struct create_topics_request_creatable_topic *topics, int32_t n,
+			  struct create_topics_response *ret)
+{
+	const struct create_topics_request request = { .topics = topics, .topics_n = n, .timeout_ms = kc_patience_ms(k) };
+
+	return kc_call(k, KC_ANY, KAFKA_CREATE_TOPICS, kc_version(k, KAFKA_CREATE_TOPICS, 7), &request, ret);
+}
+
+int requests_add_partitions(struct kc *k, struct create_partitions_request_create_partitions_topic *topic,
+				  struct create_partitions_response *ret)
+{
+	const struct create_partitions_request request = { .topics = topic, .topics_n = 1, .timeout_ms = kc_patience_ms(k) };
+
+	return kc_call(k, KC_ANY, KAFKA_CREATE_PARTITIONS, 3, &request, ret);
+}
+
+int requests_delete_topics(struct kc *k, struct str *names, int32_t n, struct delete_topics_response *ret)
+{
+	const struct delete_topics_request request = { .topic_names = names, .topic_names_n = n, .timeout_ms = kc_patience_ms(k) };
+
+	return kc_call(k, KC_ANY, KAFKA_DELETE_TOPICS, 5, &request, ret);
+}
 
 static int fail_on_response(const char *what)
 {
@@ -9,7 +32,7 @@ static int fail_on_response(const char *what)
 	return CLI_FAILED;
 }
 
-int config_requests_describe(struct kc *k, const struct config_resource *resource, struct str *names, int32_t names_n,
+int requests_describe_configs(struct kc *k, const struct config_resource *resource, struct str *names, int32_t names_n,
 			     bool with_synonyms, struct describe_configs_response_describe_configs_result **ret)
 {
 	static const char what[] = "cannot describe the settings";
@@ -24,7 +47,7 @@ int config_requests_describe(struct kc *k, const struct config_resource *resourc
 	return response.results_n == 1 ? CLI_OK : fail_on_response(what);
 }
 
-int config_requests_alter(struct kc *k, const struct config_resource *resource, config_change *changes, int32_t n,
+int requests_alter_configs(struct kc *k, const struct config_resource *resource, config_change *changes, int32_t n,
 			  struct incremental_alter_configs_response_alter_configs_resource_response **ret)
 {
 	static const char what[] = "cannot change the settings";
