@@ -21,6 +21,7 @@
 #define CLIENT_ID "moldau"
 #define AGAIN_MS 100
 #define TELL_MS 1000		/* a worker that died is replaced before */
+#define RUNNING_QUERY_MS 5000
 #define SIGNAL_CHECK_US 50000
 
 struct kc {
@@ -455,29 +456,50 @@ struct kc *kc_open_for_access(const struct cli *c)
 	return kc_open_with_config(c, &config);
 }
 
+/*
+ * A broker that is starting accepts connections a moment before it is registered, and cannot create a topic until then.
+ * Returns E_AGAIN during that time. Any other failure of the query is left for the command's own request to report.
+ */
+static int reach_running_broker(struct kc *k)
+{
+	int32_t *ids, running;
+	int err = reach_any_broker(k);
+
+	if (err != OK)
+		return err;
+	kc_limit_wait(k, RUNNING_QUERY_MS);
+	err = kc_running_brokers(k, &ids, &running);
+	kc_limit_wait(k, 0);
+	arena_reset(kc_arena(k));
+	return err == OK && running == 0 ? E_AGAIN : OK;
+}
+
 struct kc *kc_open_waiting(const struct client_config *config, int timeout_ms, int64_t wait_ms)
 {
 	const struct timespec pause = { 0, AGAIN_MS * 1000000 };
 	struct kc *k = mem_alloc(sizeof *k);
 	int64_t began_ms = now_ms();
+	bool is_told = false;
 
 	k->config = *config;
 	k->timeout_ms = timeout_ms;
 	start_client(k, &k->config, k->config.bootstrap);
-	int err = reach_any_broker(k);
+	int err = reach_running_broker(k);
 
 	while (err != OK && err != E_PERM && now_ms() - began_ms < wait_ms) {
-		if (!k->away_told && now_ms() - began_ms > TELL_MS) {
-			cli_error("no broker responds yet; waiting for one", k->config.bootstrap, NULL);
-			k->away_told = true;
+		if (!is_told && now_ms() - began_ms > TELL_MS) {
+			cli_error("no broker is ready yet; waiting for one", k->config.bootstrap, NULL);
+			is_told = true;
 		}
 		nanosleep(&pause, NULL);
-		err = reach_any_broker(k);
+		err = reach_running_broker(k);
 	}
-	k->away_told = false;
 	if (err == OK)
 		return k;
-	report_unreachable(k, err, true);
+	if (err == E_AGAIN)
+		cli_error("no broker of the cluster is ready", k->config.bootstrap, "Look at the broker's log.");
+	else
+		report_unreachable(k, err, true);
 	kc_close(k);
 	return NULL;
 }

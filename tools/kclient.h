@@ -47,7 +47,7 @@ struct kc *kc_open_with_own_id(const struct cli *c);
 struct kc *kc_open_for_access(const struct cli *c);
 /*
  * For Kafka's tools. It takes over a config that client_config_apply() has completed, and keeps trying for wait_ms
- * while no broker accepts the connection.
+ * while no broker is running.
  */
 struct kc *kc_open_waiting(const struct client_config *config, int timeout_ms, int64_t wait_ms);
 /*

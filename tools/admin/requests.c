@@ -4,7 +4,7 @@
 #include "admin_command.h"
 
 int requests_create_topics(struct kc *k, struct create_topics_request_creatable_topic *topics, int32_t n,
-			  struct create_topics_response *ret)
+			   struct create_topics_response *ret)
 {
 	const struct create_topics_request request = { .topics = topics, .topics_n = n, .timeout_ms = kc_patience_ms(k) };
 
@@ -12,7 +12,7 @@ int requests_create_topics(struct kc *k, struct create_topics_request_creatable_
 }
 
 int requests_add_partitions(struct kc *k, struct create_partitions_request_create_partitions_topic *topic,
-				  struct create_partitions_response *ret)
+			    struct create_partitions_response *ret)
 {
 	const struct create_partitions_request request = { .topics = topic, .topics_n = 1, .timeout_ms = kc_patience_ms(k) };
 
@@ -33,7 +33,7 @@ static int fail_on_response(const char *what)
 }
 
 int requests_describe_configs(struct kc *k, const struct config_resource *resource, struct str *names, int32_t names_n,
-			     bool with_synonyms, struct describe_configs_response_describe_configs_result **ret)
+			      bool with_synonyms, struct describe_configs_response_describe_configs_result **ret)
 {
 	static const char what[] = "cannot describe the settings";
 	struct describe_configs_request_describe_configs_resource asked = { resource->type, resource->name, names, names_n };
@@ -48,7 +48,7 @@ int requests_describe_configs(struct kc *k, const struct config_resource *resour
 }
 
 int requests_alter_configs(struct kc *k, const struct config_resource *resource, config_change *changes, int32_t n,
-			  struct incremental_alter_configs_response_alter_configs_resource_response **ret)
+			   struct incremental_alter_configs_response_alter_configs_resource_response **ret)
 {
 	static const char what[] = "cannot change the settings";
 	struct incremental_alter_configs_request_alter_configs_resource altered = { resource->type, resource->name, changes, n };

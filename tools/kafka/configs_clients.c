@@ -211,7 +211,6 @@ static int alter_credentials(struct kc *k, const struct config_job *job)
 	struct alter_user_scram_credentials_request_scram_credential_deletion deletions[2];
 	scram_upsertion upsertions[2];
 	struct alter_user_scram_credentials_request request = { deletions, 0, upsertions, 0 };
-	struct alter_user_scram_credentials_response response;
 	const char *user = job->entities[0].name, *reason = entry_check_user(str_of(user));
 
 	for (enum scram_mechanism mechanism = SCRAM_SHA_256; mechanism <= SCRAM_SHA_512; mechanism++) {
@@ -231,12 +230,8 @@ static int alter_credentials(struct kc *k, const struct config_job *job)
 	if (reason && request.upsertions_n > 0)
 		printable_line(stderr, "Warning: this user's name looks wrong: %s", reason);
 	struct propagation propagation = propagation_begin(k);
-	int status = admin_command_call(k, KC_ANY, KAFKA_ALTER_USER_SCRAM_CREDENTIALS, &request, &response,
-					"cannot change the user");
+	int status = users_alter(k, &request);
 
-	for (int32_t i = 0; status == CLI_OK && i < response.results_n; i++)
-		if (response.results[i].error_code != KAFKA_NONE)
-			status = errors_report(response.results[i].error_code, response.results[i].error_message);
 	return status == CLI_OK ? propagation_wait(&propagation) : status;
 }
 

@@ -109,10 +109,6 @@ static int print_api_versions(struct kc *k)
 
 	if (err != OK)
 		return kc_fail(k, "cannot list the brokers", err);
-	if (metadata.brokers_n == 0) {
-		cli_error("no broker of the cluster is ready yet", NULL, NULL);
-		return CLI_FAILED;
-	}
 	for (int32_t i = 0; i < metadata.brokers_n; i++) {
 		metadata.brokers[i].host = topic_list_keep(k, metadata.brokers[i].host);
 		metadata.brokers[i].rack = topic_list_keep(k, metadata.brokers[i].rack);

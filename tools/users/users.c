@@ -156,7 +156,7 @@ static int send_alteration(struct kc *k, const struct alter_user_scram_credentia
 }
 
 /* Apache Kafka takes only one credential of a user in a request. Moldau changes both at once. */
-static int alter_user(struct kc *k, const struct alter_user_scram_credentials_request *q)
+int users_alter(struct kc *k, const struct alter_user_scram_credentials_request *q)
 {
 	bool is_too_much = false;
 	int status = send_alteration(k, q, &is_too_much);
@@ -233,25 +233,12 @@ int users_store_password_of(struct kc *k, const struct cli *c, const char *user,
 	int32_t iterations = users_iterations_option(c);
 	struct alter_user_scram_credentials_request_scram_credential_upsertion upsertions[2];
 	struct alter_user_scram_credentials_request q = { .upsertions = upsertions };
-	uint8_t salts[2][SALT_BYTES], salted[2][DIGEST_BYTES_MAX];
 
-	for (enum scram_mechanism m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++) {
-		struct bytes salt = { salts[m - 1], SALT_BYTES };
-
-		if (!is_selected(only, (int)m))
-			continue;
-		crypto_os()->random(salts[m - 1], SALT_BYTES);
-		crypto_os()->pbkdf2(scram_digest(m), bytes_of_str(str_of(password)), salt, iterations, salted[m - 1]);
-		upsertions[q.upsertions_n++] = (struct alter_user_scram_credentials_request_scram_credential_upsertion){
-			.name = str_of(user),
-			.mechanism = (int8_t)m,
-			.iterations = iterations,
-			.salt = salt,
-			.salted_password = { salted[m - 1], digest_bytes(scram_digest(m)) },
-		};
-	}
+	for (enum scram_mechanism m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++)
+		if (is_selected(only, (int)m))
+			upsertions[q.upsertions_n++] = users_make_upsertion(k, user, password, m, iterations);
 	const char *login_file = client_config_get(kc_config(k), LOGIN_FILE);
-	int status = alter_user(k, &q);
+	int status = users_alter(k, &q);
 
 	/* With --bootstrap, the password may have changed in another cluster than the profile's. */
 	if (status == CLI_OK && login_file && is_selected(only, SCRAM_SHA_512) && !cli_has(c, "bootstrap"))
@@ -334,11 +321,11 @@ static int delete_user(struct kc *k, const struct cli *c)
 	struct propagation propagation = propagation_begin(k);
 
 	if (keeps_credential)
-		return finish_change(c, &propagation, alter_user(k, &q), rows);
+		return finish_change(c, &propagation, users_alter(k, &q), rows);
 	/* The ACLs are read first, because a user that deletes itself loses its connection. */
 	json_t *acls = grants_list(k, c->args[1]);
 
-	status = finish_change(c, &propagation, alter_user(k, &q), rows);
+	status = finish_change(c, &propagation, users_alter(k, &q), rows);
 	if (status == CLI_OK)
 		report_remaining_acls(c->args[1], acls);
 	json_decref(acls);

@@ -20,6 +20,8 @@ int users_store_password_of(struct kc *k, const struct cli *c, const char *user,
 
 typedef struct alter_user_scram_credentials_request_scram_credential_upsertion scram_upsertion;
 
+/* Returns an exit status, and prints the reason of a refusal. */
+int users_alter(struct kc *k, const struct alter_user_scram_credentials_request *request);
 /* With a new salt. It points to the user's name, and into the client's arena. */
 scram_upsertion users_make_upsertion(struct kc *k, const char *user, const char *password,
 				     enum scram_mechanism mechanism, int32_t iterations);

@@ -169,7 +169,7 @@ def test_a_user_of_kafka_configs_logs_in_by_a_jaas_file():
 
 
 def test_partitions_of_a_stopped_broker_are_reported(replicated):
-    cluster = replicated(brokers=2)
+    cluster = replicated(brokers=2, plaintext=True)
     address = cluster.brokers[1].address
 
     def describe(option):
