@@ -22,6 +22,7 @@
 #define FD_AGENT 150
 #define FD_GROUPS 151
 #define FD_REGISTRY 152			/* + index */
+#define FD_REGISTRY_TUNNEL 156
 #define FD_TIER 159
 #define FD_WORKER 160			/* + index */
 #define FD_HOLD (FD_WORKER + PROC_WORKERS_MAX)	/* supervisor's end of the pair, and the agent's */

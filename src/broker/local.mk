@@ -70,7 +70,7 @@ src_broker_libhost_a_SOURCES += %D%/tallies.h %D%/agent/series/meter.c %D%/agent
 EXTRA_DIST += proto/series.def
 src_broker_libhost_a_SOURCES += %D%/main_registry.c %D%/main_registry.h %D%/conditional_batch.h %D%/registry/audit.c \
 	%D%/registry/login.c %D%/registry/process.c %D%/registry/reader.c %D%/registry/registry.h \
-	%D%/registry/requests.c %D%/registry/writer.c
+	%D%/registry/requests.c %D%/registry/tunnel.c %D%/registry/writer.c
 HOST_LIBS = src/broker/libhost.a $(REGISTRY_LIBS) src/broker/libmirror.a src/broker/libtier.a $(BACKUP_LIBS) $(TIER_FORMAT_LIBS) src/broker/libfetcher.a
 # The agent; links part, log, meta, client, ipc, wire, conf.
 noinst_LIBRARIES += src/broker/libagent.a

@@ -234,6 +234,8 @@ static void open_doors(struct runner *run)
 		net_os_accept(r->loop, FD_TIER, on_peer, r);
 	else if (r->run.env.proc == PROC_MIRROR)
 		net_os_accept(r->loop, FD_MIRROR, on_peer, r);
+	else if (r->run.env.proc == PROC_REGISTRY)
+		net_os_accept(r->loop, FD_REGISTRY_TUNNEL, on_peer, r);
 	if (r->registry)
 		registry_host_listen(r->registry);
 	if (strcmp(r->run.calls->name, "worker") != 0)
@@ -474,7 +476,7 @@ static void confine(struct child *r)
 {
 	const char *role = r->run.calls->name;
 	unsigned rights = strcmp(role, "worker") == 0 ? PRIV_ACCEPT : strcmp(role, "storage") == 0 ? 0 :
-			  PRIV_INET | (r->run.calls->peer || r->registry ? PRIV_ACCEPT : 0);
+			  PRIV_INET | (r->run.calls->peer ? PRIV_ACCEPT : 0);
 
 	if (!conf_bool(r->h->conf, "sandbox"))
 		return;
@@ -497,7 +499,7 @@ static bool needs(unsigned proc, int fd)
 	if (proc == PROC_MIRROR)
 		return fd == FD_MIRROR;
 	if (proc == PROC_REGISTRY)
-		return fd >= FD_REGISTRY && fd < FD_REGISTRY + HOST_REGISTRY_MAX;
+		return fd == FD_REGISTRY_TUNNEL || (fd >= FD_REGISTRY && fd < FD_REGISTRY + HOST_REGISTRY_MAX);
 	if (proc == PROC_GROUPS)
 		return fd == FD_GROUPS;
 	return proc < PROC_WORKERS_MAX &&

@@ -118,6 +118,7 @@ void agent_peer(struct role_env *env, int fd);
 void groups_peer(struct role_env *env, int fd);
 void tier_peer(struct role_env *env, int fd);
 void mirror_peer(struct role_env *env, int fd);
+void registry_peer(struct role_env *env, int fd);
 
 /* The settings that may change did: what was made from them is made anew. */
 void agent_reload(struct role_env *env);

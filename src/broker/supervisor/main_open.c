@@ -103,6 +103,9 @@ static int open_sockets(struct host *h, bool patient)
 	snprintf(at, sizeof at, "unix:%s/mirror.sock", h->run_dir);
 	if (err == OK)
 		err = listen_to(at, false, FD_MIRROR, "run.dir");
+	snprintf(at, sizeof at, "unix:%s/registry.sock", h->run_dir);
+	if (err == OK && conf_has_registry(h->conf))
+		err = listen_to(at, false, FD_REGISTRY_TUNNEL, "run.dir");
 	snprintf(at, sizeof at, "unix:%s/tier.sock", h->run_dir);
 	if (err == OK && conf_has_store(h->conf))
 		err = listen_to(at, false, FD_TIER, "run.dir");
@@ -338,7 +341,7 @@ void keeper_leave(struct keeper *k)
 	static const char *const files[] = { "table", "table.id", "pages", "agent.sock", "agent.session", "agent.zxid",
 					     "agent.storage", "settings", "settings.new", "pages.new", "security",
 					     "security-changes", "quotas", "audit", "tier.sock", "mirror.sock",
-					     "groups-0.sock", "agent.position", "lock" };
+					     "registry.sock", "groups-0.sock", "agent.position", "lock" };
 	char path[600];
 
 	for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {

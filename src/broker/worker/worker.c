@@ -332,6 +332,8 @@ int worker_start(struct role_env *env)
 	w->agent = relay_new(w, "agent", FORWARD_AGENT_MAX);
 	w->mirror = relay_new(w, "mirror", FORWARD_AGENT_MAX);
 	w->backup = relay_new(w, "tier", FORWARD_TIER_MAX);
+	if (conf_has_registry(env->conf))
+		w->registry = relay_new(w, "registry", FORWARD_AGENT_MAX);
 	w->groups = relay_new(w, "groups-0", FORWARD_GROUPS_MAX);
 	w->tier = tier_client_new(env, fire_slot, &w->waits);
 	loop->calls->turn_hook(loop, on_turn, w);
