@@ -17,7 +17,7 @@ import pytest
 from harness import secured
 from harness.cluster import BUILD, Cluster
 from harness.command.records import dump, new_topic, read, value_of, write
-from harness.schema_registry import SCHEMAS, Registry, framed, guid_of
+from harness.schema_registry import SCHEMAS, OwnRegistry, Registry, framed, guid_of
 from harness.timing import scaled
 
 PROTO3 = 'syntax = "proto3"; '
@@ -25,14 +25,19 @@ ORDER = {"type": "record", "name": "Order", "fields": [{"name": "id", "type": "l
 
 
 @pytest.fixture(scope="module")
-def cluster():
-    c = Cluster("--set", "log.retention.ms=-1", workers=1).start()
+def registry():
+    return OwnRegistry()
+
+
+@pytest.fixture(scope="module")
+def cluster(registry):
+    c = Cluster(*registry.options, "--set", "log.retention.ms=-1", workers=1).start()
     yield c
     c.finish()
 
 
 @pytest.fixture
-def registry():
+def mock():
     with Registry() as r:
         yield r
 
@@ -72,13 +77,13 @@ def test_numbers_keep_their_digits_through_produce_and_consume(cluster, registry
     typed = [random_numbers(random.Random(seed)) for seed in range(1500)]
     quote = '"' * (kind == "PROTOBUF")
     lines = [f'{{"l":{n},"a":{quote}{a}{quote},"d":{d},"f":{f}}}' for n, a, d, f in typed]
-    encoding = ("-r", registry.url, "--value-schema", "n")
+    encoding = ("--value-schema", "n")
     first, r = produce(cluster, "\n".join(lines), *encoding)
     assert r.returncode == 0, r.stderr
-    copy, r = produce(cluster, dump(cluster, first, "-r", registry.url, "-f", "json").stdout, "-f", "json", *encoding)
+    copy, r = produce(cluster, dump(cluster, first, "-f", "json").stdout, "-f", "json", *encoding)
     assert r.returncode == 0, r.stderr
     assert dump(cluster, copy, "-f", "%v{hex}\n").stdout == dump(cluster, first, "-f", "%v{hex}\n").stdout
-    arrived = dump(cluster, copy, "-r", registry.url).stdout.splitlines()
+    arrived = dump(cluster, copy).stdout.splitlines()
     assert kind != "JSON" or arrived == lines
     for line, (n, a, d, f) in zip(arrived, typed, strict=True):
         got = json.loads(line, parse_float=Decimal)
@@ -103,7 +108,7 @@ def test_numbers_keep_their_digits_through_produce_and_consume(cluster, registry
 def test_protobuf_refuses_what_it_would_round(cluster, registry, value, said):
     message = "message N { int64 l = 1; repeated float f = 2; google.protobuf.Struct s = 3; }"
     registry.add("n", PROTO3 + 'import "google/protobuf/struct.proto"; ' + message, "PROTOBUF")
-    r = produce(cluster, value, "-r", registry.url, "--value-schema", "n")[1]
+    r = produce(cluster, value, "--value-schema", "n")[1]
     assert r.returncode == 1 and said in r.stderr, r.stderr
 
 
@@ -133,29 +138,29 @@ def test_keys_and_values_of_kafkas_own_serializers(cluster, name, layout, texts,
     assert (r.returncode, r.stdout) == (1, "616263\n") and "it has 3 bytes" in r.stderr
 
 
-def test_long_keys_are_not_taken_for_schema_ids(cluster, registry):
-    value, days = framed(registry.add("o", ORDER), b"\2\4"), [1798000000000 + i * 86400000 for i in range(300)]
+def test_long_keys_are_not_taken_for_schema_ids(cluster, mock):
+    value, days = framed(mock.add("o", ORDER), b"\2\4"), [1798000000000 + i * 86400000 for i in range(300)]
     topic = write(cluster, [{"key": struct.pack(">q", day), "value": value} for day in days])
-    r = dump(cluster, topic, "-r", registry.url, "-f", "json")
+    r = dump(cluster, topic, "-r", mock.url, "-f", "json")
     assert r.returncode == 0 and r.stderr.count("--key-type long") == 1 and "key_error" not in r.stdout
-    assert len(registry.requests) < 10
-    r = dump(cluster, topic, "-r", registry.url, "--keys", "--key-type", "long", "--match-key", f"^{days[9]}$")
+    assert len(mock.requests) < 10
+    r = dump(cluster, topic, "-r", mock.url, "--keys", "--key-type", "long", "--match-key", f"^{days[9]}$")
     assert r.stdout == f'{days[9]}\t{{"id":1,"n":2}}\n'
-    short = write(cluster, [{"key": framed(registry.add("k", '"string"'), b"\4ab"), "value": value}] * 9)
-    assert dump(cluster, short, "-r", registry.url, "-f", "%k").stdout == '"ab"' * 9
+    short = write(cluster, [{"key": framed(mock.add("k", '"string"'), b"\4ab"), "value": value}] * 9)
+    assert dump(cluster, short, "-r", mock.url, "-f", "%k").stdout == '"ab"' * 9
 
 
 # ---- corrections ----
 
 
-def test_a_correction_of_the_decoded_text_is_sent_or_refused(cluster, registry):
+def test_a_correction_of_the_decoded_text_is_sent_or_refused(cluster, mock):
     def send(record, change, *options):
         line = {**record, "value_decoded": {**record["value_decoded"], **change}}
         topic, r = produce(cluster, json.dumps(line, sort_keys=True), "-f", "json", *options)
         return r.returncode, [value_of(arrived) for arrived in read(cluster, topic)], r.stderr
 
-    ids, known = registry.add_orders(), ("-r", registry.url)
-    order, big = registry.add("o", ORDER), b"\x82\x80\x80\x80\x80\x80\x80\x80\x10"
+    ids, known = mock.add_orders(), ("-r", mock.url)
+    order, big = mock.add("o", ORDER), b"\x82\x80\x80\x80\x80\x80\x80\x80\x10"
     values = [framed(order, big + b"\x81\0"), framed(ids["proto"], b"\4\2\0\x0a\1a"), framed(ids["json"], b'{"id": 1}')]
     avro, proto, text = read(cluster, new_topic(cluster, values), *known)
     for record, value in zip((avro, proto, text), values, strict=True):
@@ -171,7 +176,7 @@ def test_a_correction_of_the_decoded_text_is_sent_or_refused(cluster, registry):
     ]:
         status, sent, errors = send(record, change, *known)
         assert (status, sent) == (1, []) and said in errors, errors
-    registry.status = 503
+    mock.status = 503
     assert send(avro, {"n": 1}, *known)[:2] == (1, [])
 
 
@@ -179,13 +184,14 @@ def test_a_correction_of_the_decoded_text_is_sent_or_refused(cluster, registry):
 
 
 @pytest.mark.parametrize("status", [401, 503])
-def test_a_search_that_cannot_decode_fails(cluster, registry, status):
-    topic = new_topic(cluster, [framed(registry.add("o", ORDER), bytes([2 * i, 2])) for i in range(20)] + [b'"n":1'])
+def test_a_search_that_cannot_decode_fails(cluster, mock, status):
+    mock.schemas += [None] * 1000  # so that the broker's registry lacks its ids
+    topic = new_topic(cluster, [framed(mock.add("o", ORDER), bytes([2 * i, 2])) for i in range(20)] + [b'"n":1'])
     search = ("--match-value", '"n":1')
-    assert len(dump(cluster, topic, "-r", registry.url, *search).stdout.split()) == 21
+    assert len(dump(cluster, topic, "-r", mock.url, *search).stdout.split()) == 21
     assert "only their bytes were searched" in dump(cluster, topic, *search).stderr
-    registry.status = status
-    r = dump(cluster, topic, "-r", registry.url, *search)
+    mock.status = status
+    r = dump(cluster, topic, "-r", mock.url, *search)
     assert (r.returncode, r.stdout) == (1, '"n":1\n') and "20 of the records could not be searched" in r.stderr
 
 
@@ -267,7 +273,7 @@ def test_records_that_are_decoded_together_stay_apart(cluster, registry, batch, 
     pairs = [(rng.choice(kinds)(i), rng.choice(kinds)(i)) for i in range(1500)]
     settings = {"batch.num.messages": batch, "compression.type": codec, "linger.ms": 100 * (batch > 1)}
     topic = write(cluster, [{"key": key[0], "value": value[0]} for key, value in pairs], **settings)
-    records = read(cluster, topic, "-r", registry.url)
+    records = read(cluster, topic)
     assert [(r.get("key_decoded"), r.get("value_decoded"), value_of(r)) for r in records] == [
         (key[1], value[1], value[0]) for key, value in pairs
     ]
@@ -298,17 +304,17 @@ def test_records_of_aws_glue(cluster, file, options, data, text):
     ]
 
 
-def test_schema_ids_in_headers(cluster, registry):
-    order, proto = registry.add("o", ORDER), registry.add_orders()["proto"]
+def test_schema_ids_in_headers(cluster, mock):
+    order, proto = mock.add("o", ORDER), mock.add_orders()["proto"]
     headers = {"__key_schema_id": framed(order, b""), "__value_schema_id": b"\1" + guid_of(proto).bytes + b"\4\2\0"}
     (record,) = read(
-        cluster, write(cluster, [{"key": b"\2\4", "value": b"\x0a\1a", "headers": headers}]), "-r", registry.url
+        cluster, write(cluster, [{"key": b"\2\4", "value": b"\x0a\1a", "headers": headers}]), "-r", mock.url
     )
     assert (record["key_schema_id"], record["key_decoded"]) == (order, {"id": 1, "n": 2})
     assert (record["value_schema_guid"], record["value_decoded"]) == (str(guid_of(proto)), {"sku": "a", "sizes": []})
     record["value_decoded"]["sku"] = "b"
-    topic, _ = produce(cluster, json.dumps(record), "-f", "json", "-r", registry.url, "--key-schema", "o")
-    (copy,) = read(cluster, topic, "-r", registry.url)
+    topic, _ = produce(cluster, json.dumps(record), "-f", "json", "-r", mock.url, "--key-schema", "o")
+    (copy,) = read(cluster, topic, "-r", mock.url)
     assert (copy["key"], copy["value"], copy["headers"]) == ("\0\0\0\0\1\2\4", "\n\1b", record["headers"][1:])
 
 
@@ -336,8 +342,8 @@ def test_googles_types_need_no_reference(cluster, registry):
     fields = "".join(f"google.type.{name} {file} = {i + 1}; " for i, (file, (name, _)) in enumerate(types.items()))
     registry.add("g", f"{PROTO3}{imports}message G {{ {fields}}}", "PROTOBUF")
     value = {file: example for file, (_, example) in types.items() if example}
-    topic, r = produce(cluster, json.dumps(value), "-r", registry.url, "--value-schema", "g")
-    assert [record["value_decoded"] for record in read(cluster, topic, "-r", registry.url)] == [value], r.stderr
+    topic, r = produce(cluster, json.dumps(value), "--value-schema", "g")
+    assert [record["value_decoded"] for record in read(cluster, topic)] == [value], r.stderr
 
 
 def test_protobuf_shows_what_its_schema_does_not_know(cluster, registry):
@@ -346,27 +352,27 @@ def test_protobuf_shows_what_its_schema_does_not_know(cluster, registry):
     inner = field(1, field(1, other.encode()) + field(2, b"\x08\x07"))
     values = [framed(event, b"\0" + data) for data in (field(1, field(1, own.encode()) + field(2, inner)), b"\x10\1")]
     topic = new_topic(cluster, values)
-    assert [record["value_decoded"] for record in read(cluster, topic, "-r", registry.url)] == [
+    assert [record["value_decoded"] for record in read(cluster, topic)] == [
         {"a": {"@type": own, "a": {"@type": other, "value": base64.b64encode(b"\x08\x07").decode()}}},
         {"@unknown_bytes": 2},
     ]
     copy, r = produce(
-        cluster, dump(cluster, topic, "-r", registry.url).stdout, "-r", registry.url, "--value-schema", "e"
+        cluster, dump(cluster, topic).stdout, "--value-schema", "e"
     )
     assert [value_of(record) for record in read(cluster, copy)] == values[:1] and "line 2 was not sent" in r.stderr
 
 
-def test_registries_with_deleted_subjects_contexts_and_several_urls(cluster, registry):
+def test_registries_with_deleted_subjects_contexts_and_several_urls(cluster, mock):
     def add(to, subject, name):
         to.add("part", {"type": "record", "name": "P", "fields": [{"name": name, "type": "int"}]})
         return to.add(subject, '"P"', references=["part"])
 
     topics = [new_topic(cluster, [framed(2, b"\2")]) for _ in range(2)]
     with Registry() as context, Registry() as broken:
-        assert add(registry, f"{topics[0]}-value", "a") == add(context, f"{topics[1]}-value", "b") == 2
-        registry.contexts, registry.deleted = {":.team:": context}, {"part", f"{topics[0]}-value"}
+        assert add(mock, f"{topics[0]}-value", "a") == add(context, f"{topics[1]}-value", "b") == 2
+        mock.contexts, mock.deleted = {":.team:": context}, {"part", f"{topics[0]}-value"}
         broken.status = 503
-        urls = ("-r", f"{broken.url}, {registry.url}")
+        urls = ("-r", f"{broken.url}, {mock.url}")
         assert dump(cluster, topics[0], topics[1], *urls).stdout == '{"a":1}\n{"b":1}\n'
         assert len(broken.requests) == 1
         topic, _ = produce(cluster, '{"b":2}', *urls, "--value-schema", f":.team:{topics[1]}-value")
@@ -415,9 +421,9 @@ def test_registries_with_deleted_subjects_contexts_and_several_urls(cluster, reg
 )
 def test_json_schema_resolves_references_and_compares_exactly(cluster, registry, schema, valid, invalid):
     registry.add("j", schema, "JSON")
-    topic, r = produce(cluster, f"{valid}\n{invalid}", "-r", registry.url, "--value-schema", "j")
+    topic, r = produce(cluster, f"{valid}\n{invalid}", "--value-schema", "j")
     assert "line 2 was not sent" in r.stderr and "cannot be followed" not in r.stderr, r.stderr
-    assert dump(cluster, topic, "-r", registry.url).stdout == valid + "\n"
+    assert dump(cluster, topic).stdout == valid + "\n"
 
 
 # ---- other commands ----

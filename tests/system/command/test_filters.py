@@ -6,12 +6,17 @@ import pytest
 
 from harness.cluster import Cluster
 from harness.command.records import AVRO_BYTES, dump, glue, new_topic, write
-from harness.schema_registry import SCHEMAS, Registry, framed
+from harness.schema_registry import SCHEMAS, OwnRegistry, framed
 
 
 @pytest.fixture(scope="module")
-def cluster():
-    c = Cluster(workers=1).start()
+def registry():
+    return OwnRegistry()
+
+
+@pytest.fixture(scope="module")
+def cluster(registry):
+    c = Cluster(*registry.options, workers=1).start()
     yield c
     c.finish()
 
@@ -45,22 +50,22 @@ def test_fields_of_json_keys_and_headers(cluster):
     assert (wrong.returncode, wrong.stdout) == (2, "") and "at position 16" in wrong.stderr
 
 
-def test_fields_of_avro_and_protobuf(cluster):
-    with Registry() as registry:
-        ids = registry.add_orders()
-        topic = new_topic(cluster, [
-            framed(ids["avro"], AVRO_BYTES),
-            framed(ids["proto"], b"\2\2" + b"\x08\x07\x10\x01\x1a\x03\x0a\x01a"),
-            framed(ids["proto"], b"\2\2" + b"\x08\x08"),
-        ])
-        expected = {
-            "value.price < 0 and value.day < '2000-01-01'": [0],
-            "value.lines[*].sku == 'a' and value.state == 'PAID'": [1],
-            "value.state == 'NEW'": [0, 2],     # Protobuf does not store a default
-        }
-        assert {text: offsets(cluster, topic, text, "-r", registry.url) for text in expected} == expected
+def test_fields_of_avro_and_protobuf(cluster, registry):
+    ids = registry.add_orders()
+    topic = new_topic(cluster, [
+        framed(ids["avro"], AVRO_BYTES),
+        framed(ids["proto"], b"\2\2" + b"\x08\x07\x10\x01\x1a\x03\x0a\x01a"),
+        framed(ids["proto"], b"\2\2" + b"\x08\x08"),
+    ])
+    expected = {
+        "value.price < 0 and value.day < '2000-01-01'": [0],
+        "value.lines[*].sku == 'a' and value.state == 'PAID'": [1],
+        "value.state == 'NEW'": [0, 2],     # Protobuf does not store a default
+    }
+    assert {text: offsets(cluster, topic, text) for text in expected} == expected
     # Without their schemas, these records neither pass nor are passed over in silence.
-    blind = dump(cluster, topic, "--filter", "not value.state == 'NEW'")
+    foreign = new_topic(cluster, [framed(1000, AVRO_BYTES)] * 3)
+    blind = dump(cluster, foreign, "--filter", "not value.state == 'NEW'")
     assert (blind.returncode, blind.stdout) == (1, "") and "3 of the records could not be searched" in blind.stderr
 
 

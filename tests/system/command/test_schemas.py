@@ -9,19 +9,32 @@ import pytest
 
 from harness.cluster import BUILD, Cluster, children, wait_for
 from harness.command.records import AVRO_BYTES, AVRO_DEFAULTS, new_topic, read, value_of
-from harness.schema_registry import SCHEMAS, Registry, framed
+from harness.schema_registry import SCHEMAS, OwnRegistry, Registry, framed
 from harness.x509 import LOOPBACK, make_certificate
 
 
 @pytest.fixture(scope="module")
-def cluster():
-    c = Cluster(workers=1).start()
-    yield c
-    c.finish()
+def served():
+    registry = OwnRegistry()
+    cluster = Cluster(*registry.options, workers=1).start()
+    registry.ids = registry.add_orders()
+    yield cluster, registry
+    cluster.finish()
 
 
-@pytest.fixture(scope="module")
-def registry():
+@pytest.fixture
+def cluster(served):
+    return served[0]
+
+
+@pytest.fixture
+def registry(served):
+    return served[1]
+
+
+@pytest.fixture
+def mock():
+    """For schemas that a real registry would refuse."""
     with Registry() as r:
         r.ids = r.add_orders()
         yield r
@@ -58,12 +71,12 @@ def registry():
 def test_json_is_encoded_by_a_subject_and_decoded(cluster, registry, kind, options, given, data, decoded):
     topic = new_topic(cluster)
     cluster.moldau(
-        "produce", topic, "-r", registry.url, "--value-schema", f"{kind}-value:1", *options, stdin=json.dumps(given)
+        "produce", topic, "--value-schema", f"{kind}-value:1", *options, stdin=json.dumps(given)
     )
-    (record,) = read(cluster, topic, "-r", registry.url)
+    (record,) = read(cluster, topic)
     assert value_of(record) == framed(registry.ids[kind], data)
     assert (record["value_decoded"], record["value_schema_id"]) == (decoded, registry.ids[kind])
-    assert "value_decoded" not in read(cluster, topic, "-r", registry.url, "--raw")[0]
+    assert "value_decoded" not in read(cluster, topic, "--raw")[0]
 
 
 def test_avro_takes_each_form_of_a_value_and_searches_see_the_decoded_text(cluster, registry):
@@ -86,8 +99,6 @@ def test_avro_takes_each_form_of_a_value_and_searches_see_the_decoded_text(clust
     cluster.moldau(
         "produce",
         topic,
-        "-r",
-        registry.url,
         "--value-schema",
         "avro-value",
         "--key-schema",
@@ -96,10 +107,10 @@ def test_avro_takes_each_form_of_a_value_and_searches_see_the_decoded_text(clust
         "json",
         stdin=stdin,
     )
-    assert [(r["key_decoded"], r["value_decoded"]) for r in read(cluster, topic, "-r", registry.url)] == [
+    assert [(r["key_decoded"], r["value_decoded"]) for r in read(cluster, topic)] == [
         ("k", {**AVRO_DEFAULTS, **given, **changed}) for given, changed in forms
     ]
-    assert [r["offset"] for r in read(cluster, topic, "-r", registry.url, "--match-value", '"city":"Brno"')] == [2]
+    assert [r["offset"] for r in read(cluster, topic, "--match-value", '"city":"Brno"')] == [2]
 
 
 @pytest.mark.parametrize(
@@ -128,8 +139,6 @@ def test_json_that_does_not_fit_is_refused_with_its_place(cluster, registry, kin
     r = cluster.moldau(
         "produce",
         "refused",
-        "-r",
-        registry.url,
         "--value-schema",
         f"{kind}-value",
         stdin=json.dumps(given),
@@ -152,16 +161,16 @@ def test_schema_files_need_no_registry(cluster, registry):
     assert r.returncode == 2 and "ship: the type shop.common.Address is not defined" in r.stderr
 
 
-def test_a_bad_record_or_schema_costs_one_row(cluster, registry):
-    nulls = registry.add("nulls", {"type": "array", "items": "null"})
-    chain = registry.add("chain", {"type": "record", "name": "L", "fields": [{"name": "n", "type": ["null", "L"]}]})
-    endless = registry.add("endless", {"type": "record", "name": "E", "fields": [{"name": "e", "type": "E"}]})
-    text = registry.add("name", '"string"')
+def test_a_bad_record_or_schema_costs_one_row(cluster, mock):
+    nulls = mock.add("nulls", {"type": "array", "items": "null"})
+    chain = mock.add("chain", {"type": "record", "name": "L", "fields": [{"name": "n", "type": ["null", "L"]}]})
+    endless = mock.add("endless", {"type": "record", "name": "E", "fields": [{"name": "e", "type": "E"}]})
+    text = mock.add("name", '"string"')
     bad = [
         (framed(999, b"x"), "Schema not found"),
-        (framed(registry.add("broken", "{"), b""), "not JSON"),
-        (framed(registry.add("lonely", '"T"', references=["absent"]), b""), "not found"),
-        (framed(registry.add("typo", "message {", "PROTOBUF"), b"\0"), "line 1"),
+        (framed(mock.add("broken", "{"), b""), "not JSON"),
+        (framed(mock.add("lonely", '"T"', references=["absent"]), b""), "not found"),
+        (framed(mock.add("typo", "message {", "PROTOBUF"), b"\0"), "line 1"),
         (framed(text, b"\xfe\xff\xff\xff\x07x"), "ends too early"),
         (framed(text, b"\x01"), "does not match"),
         (framed(text, b"\x02\xff"), "not UTF-8"),
@@ -170,26 +179,26 @@ def test_a_bad_record_or_schema_costs_one_row(cluster, registry):
         (framed(chain, b"\x02" * 500_000), "nested more than"),
         (framed(endless, b""), "nested more than"),
         (framed(nulls, b"\xfe" + b"\xff" * 7 + b"\x3f"), "larger than 32 MiB"),
-        (framed(registry.ids["proto"], b"\x02\x08"), "name no message"),
-        (framed(registry.ids["proto"], b"\0\x0a\x09"), "no valid shop.Customer"),
-        (framed(registry.ids["json"], b"{"), "not JSON"),
+        (framed(mock.ids["proto"], b"\x02\x08"), "name no message"),
+        (framed(mock.ids["proto"], b"\0\x0a\x09"), "no valid shop.Customer"),
+        (framed(mock.ids["json"], b"{"), "not JSON"),
     ]
-    good = framed(registry.ids["avro"], AVRO_BYTES)
+    good = framed(mock.ids["avro"], AVRO_BYTES)
     topic = new_topic(cluster, [value for data, _ in bad for value in (data, good)])
-    registry.requests.clear()
-    records = read(cluster, topic, "-r", registry.url)
+    mock.requests.clear()
+    records = read(cluster, topic, "-r", mock.url)
     assert [r.get("value_decoded") for r in records] == [None, AVRO_DEFAULTS] * len(bad)
     for record, (data, reason) in zip(records[::2], bad, strict=True):
         assert value_of(record) == data and reason in record["value_error"], record["value_error"]
-    assert registry.requests.count(f"/schemas/ids/{registry.ids['avro']}?subject={topic}-value") == 1
-    r = cluster.moldau("consume", topic, "-o", "beginning", "-n", "1", "-r", registry.url, check=False)
+    assert mock.requests.count(f"/schemas/ids/{mock.ids['avro']}?subject={topic}-value") == 1
+    r = cluster.moldau("consume", topic, "-o", "beginning", "-n", "1", "-r", mock.url, check=False)
     assert r.returncode == 1
     assert r.stdout == "00000003e778\n" and f"offset 0 of {topic}-0 is shown in hex: the registry says" in r.stderr
 
 
 def test_the_decoder_is_confined_and_alone_has_the_libraries(cluster, registry):
     topic = new_topic(cluster, [framed(registry.ids["avro"], AVRO_BYTES)])
-    command = [f"{BUILD}/moldau", "consume", topic, "-o", "beginning", "-r", registry.url, "-b", cluster.bootstrap]
+    command = [f"{BUILD}/moldau", "consume", topic, "-o", "beginning", "-b", cluster.bootstrap]
     with subprocess.Popen(command, stdout=subprocess.PIPE) as consumer:
         try:
             assert json.loads(consumer.stdout.readline()) == AVRO_DEFAULTS

@@ -1,13 +1,18 @@
-"""A schema registry for tests, with the part of Confluent's API that Moldau and confluent-kafka use."""
+"""Schema registries for tests: a client of the one in the brokers, and a mock that can fail and be somebody else's."""
 
 import base64
 import json
 import ssl
 import threading
+import urllib.error
+import urllib.request
 import uuid
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from urllib.parse import parse_qs, unquote, urlsplit
+from urllib.parse import parse_qs, quote, unquote, urlsplit
+
+from harness.cluster import free_port
+from harness.timing import scaled
 
 SCHEMAS = Path(__file__).resolve().parents[2] / "golden/schemas"
 TYPES = {".avsc": "AVRO", ".proto": "PROTOBUF", ".json": "JSON"}
@@ -22,8 +27,59 @@ def guid_of(schema_id):
     return uuid.UUID(int=schema_id << 64 | 7)
 
 
-class Registry:
-    """`login` is the Authorization header that it demands, and `identity` a PEM file with a certificate and its key.
+def build_entry(schema, kind, references):
+    """Each reference is a name, which is its subject too, or is complete."""
+    links = [r if isinstance(r, dict) else {"name": r, "subject": r, "version": 1} for r in references]
+    entry = {"schema": schema if isinstance(schema, str) else json.dumps(schema), "references": links}
+    return entry if kind == "AVRO" else {**entry, "schemaType": kind}
+
+
+class Subjects:
+    """What both have. Their add() returns the schema's id."""
+
+    def add_file(self, subject, name, references=()):
+        return self.add(subject, (SCHEMAS / name).read_text(), TYPES[Path(name).suffix], references)
+
+    def add_orders(self):
+        """The ids of the subjects avro-value, proto-value and json-value, which have one reference each."""
+        files = {
+            "avro": ("order.avsc", "shop.common.Address", "address.avsc"),
+            "proto": ("order.proto", "money.proto", "money.proto"),
+            "json": ("order.json", "address.json", "address.json"),
+        }
+        for _, name, file in files.values():
+            self.add_file(name, file)
+        return {topic: self.add_file(f"{topic}-value", own, [name]) for topic, (own, name, _) in files.items()}
+
+
+class OwnRegistry(Subjects):
+    """The registry of `moldau dev`, which serves it with these `options`. broker_registry.py has that of a cluster."""
+
+    def __init__(self, url=None):
+        self.url = url or f"http://127.0.0.1:{free_port()}"
+        self.settings = {"schema.registry.listeners": self.url}
+        self.options = "--set", f"schema.registry.listeners={self.url}"
+
+    def call(self, method, path, body=None):
+        request = urllib.request.Request(self.url + path, None if body is None else json.dumps(body).encode(),
+                                         {"Content-Type": "application/json"}, method=method)
+        try:
+            with urllib.request.urlopen(request, timeout=scaled(60)) as response:
+                return json.load(response)
+        except urllib.error.HTTPError as error:
+            raise AssertionError(f"{method} {path}: {error.read()}") from None
+
+    def add(self, subject, schema, kind="AVRO", references=()):
+        """It becomes the subject's latest version, whatever the earlier ones are."""
+        subject = quote(subject, safe="")
+        self.call("PUT", f"/config/{subject}", {"compatibility": "NONE"})
+        return self.call("POST", f"/subjects/{subject}/versions", build_entry(schema, kind, references))["id"]
+
+
+class Registry(Subjects):
+    """The mock, which accepts any text as a schema and lists its `requests`.
+
+    `login` is the Authorization header that it demands, and `identity` a PEM file with a certificate and its key.
 
     `deleted` has the subjects that are soft-deleted, `contexts` a Registry for each ":.NAME:", and `status` fails all.
     """
@@ -69,31 +125,13 @@ class Registry:
         return "Basic " + base64.b64encode(user_and_password.encode()).decode()
 
     def add(self, subject, schema, kind="AVRO", references=()):
-        """Returns the id. Each reference is a name, which is its subject too, or is complete."""
-        links = [r if isinstance(r, dict) else {"name": r, "subject": r, "version": 1} for r in references]
-        entry = {"schema": schema if isinstance(schema, str) else json.dumps(schema), "references": links}
-        if kind != "AVRO":
-            entry["schemaType"] = kind
+        entry = build_entry(schema, kind, references)
         if entry not in self.schemas:
             self.schemas.append(entry)
         schema_id, versions = self.schemas.index(entry) + 1, self.subjects.setdefault(subject, [])
         if schema_id not in versions:
             versions.append(schema_id)
         return schema_id
-
-    def add_file(self, subject, name, references=()):
-        return self.add(subject, (SCHEMAS / name).read_text(), TYPES[Path(name).suffix], references)
-
-    def add_orders(self):
-        """The ids of the subjects avro-value, proto-value and json-value, which have one reference each."""
-        files = {
-            "avro": ("order.avsc", "shop.common.Address", "address.avsc"),
-            "proto": ("order.proto", "money.proto", "money.proto"),
-            "json": ("order.json", "address.json", "address.json"),
-        }
-        for _, name, file in files.values():
-            self.add_file(name, file)
-        return {topic: self.add_file(f"{topic}-value", own, [name]) for topic, (own, name, _) in files.items()}
 
     def describe(self, subject, schema_id):
         version = self.subjects[subject].index(schema_id) + 1
