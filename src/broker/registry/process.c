@@ -120,7 +120,7 @@ static void follow_image(struct registry_process *p)
 static void report_problems(struct registry_process *p, uint64_t now_us)
 {
 	const struct registry_reader *reader = &p->reader;
-	bool is_stuck = reader->waits_since_us != 0 && now_us - reader->waits_since_us > UNAVAILABLE_US;
+	bool is_stuck = reader->waits_since_us != 0 && now_us > reader->waits_since_us + UNAVAILABLE_US;
 	int32_t self = p->env->node_id;
 
 	if (is_stuck)

@@ -2,12 +2,14 @@
 import json
 import os
 import signal
+import time
 from pathlib import Path
 
 import pytest
 
 from harness.broker_registry import MEDIA_TYPE, Registry, listeners, record
 from harness.cluster import children, wait_for
+from harness.health import codes
 from harness.replicated import ReplicatedCluster, has_exited
 
 
@@ -170,6 +172,12 @@ def test_no_client_can_make_the_topic_lose_records(cluster, registry):
         result = cluster.moldau("topics", *change, check=False)
         assert result.returncode != 0 and "schema registry" in result.stderr, (change, result.stderr)
     cluster.moldau("topics", "alter", "_schemas", "--config", "segment.ms=3600000")
+
+
+def test_health_lists_nothing_while_it_serves(cluster, registry):
+    registry.register("healthy", '"bytes"')
+    time.sleep(1.2)         # it reviews itself every second
+    assert not {code for code in codes(cluster) if code.startswith("registry")}
 
 
 def test_its_processes_are_replaced(cluster, registry):
