@@ -326,6 +326,9 @@ static bool load(struct dev_variables *variables, const struct cli *c, const str
 		return false;
 	if (!variables->cluster.is_shared && kafka->has_listeners && !add_loopback_listener(kafka))
 		return false;
+	if (variables->cluster.is_shared && kafka->is_secured && !kafka->membership.secret)
+		printable_line(stderr, "moldau: the quorum admits anybody, as the PLAINTEXT listener does, and ACLs do "
+				       "not apply to it. To close it, set " SECRET_VARIABLE " in all containers.");
 	set_node_id(kafka);
 	drop_overridden(&kafka->settings, c);
 	variables->marks_directory = true;

@@ -227,6 +227,17 @@ Test(kafka_variables, which_clusters_need_a_secret)
 		accept_variables(LIST(VOTERS, "KAFKA_NODE_ID=1", rows[i].listeners, rows[i].other));
 		cr_assert_eq(result.membership.needs_secret, rows[i].needs_secret, "row %zu", i);
 	}
+	const char *id = "KAFKA_NODE_ID=1", *authorizer = rows[4].other;
+	const char *allow = "KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND=true";
+
+	accept_variables(LIST(VOTERS, id, authorizer, allow, PLAIN_LISTENERS));
+	cr_assert_not(result.membership.needs_secret);
+	accept_variables(LIST(VOTERS, id, authorizer, allow, BOTH_LISTENERS));
+	cr_assert(result.membership.needs_secret);
+	accept_variables(LIST(VOTERS, id, authorizer, "KAFKA_SUPER_USERS=User:a; User:ANONYMOUS", BOTH_LISTENERS));
+	cr_assert_not(result.membership.needs_secret);
+	accept_variables(LIST(VOTERS, id, authorizer, "KAFKA_SUPER_USERS=User:ANONYMOUS", "KAFKA_LISTENERS=SSL://:1"));
+	cr_assert(result.membership.needs_secret);
 	refuse_variables(LIST(SECRET_VARIABLE "=" SECRET), "at least 16 characters");
 }
 

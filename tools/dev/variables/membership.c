@@ -247,10 +247,37 @@ static bool has_secured_controller_listener(const struct translation *t)
 	return str_is_nocase(name, "SSL") || str_has_prefix(name, STR("SASL_"));
 }
 
+static bool is_anonymous_a_super_user(const struct translation *t)
+{
+	const struct variable *users = translation_find(t, "super.users");
+
+	for (struct str rest = users ? str_of(users->value) : STR_NULL; rest.len > 0;)
+		if (str_is(conf_trim(str_next_field(&rest, ';')), "User:ANONYMOUS"))
+			return true;
+	return false;
+}
+
+/*
+ * Many files turn the authorizer on only so that tools can show ACLs. Nobody logs in there, so all clients are the
+ * same user, and that user may change the ACLs.
+ */
+static bool is_authorizer_open(const struct translation *t)
+{
+	const struct variable *allows = translation_find(t, "allow.everyone.if.no.acl.found");
+
+	if (is_anonymous_a_super_user(t))
+		return true;
+	if (t->has_tls || t->has_sasl)
+		return false;
+	return allows && str_is_nocase(conf_trim(str_of(allows->value)), "true");
+}
+
 /* VARIABLES-4. Whether a client on the containers' network is kept from anything. */
 static bool restricts_access(const struct translation *t)
 {
-	if (translation_find(t, "authorizer.class.name") || has_secured_controller_listener(t))
+	if (has_secured_controller_listener(t))
+		return true;
+	if (translation_find(t, "authorizer.class.name") && !is_authorizer_open(t))
 		return true;
 	if (!t->has_tls && !t->has_sasl)
 		return false;

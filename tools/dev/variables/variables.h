@@ -9,8 +9,8 @@
  *               in Kafka either is skipped, such as one for a listener that does not exist.
  *   VARIABLES-2 the error and the list of skipped variables contain no password, key or JAAS option.
  *   VARIABLES-3 the variables that Kubernetes and Docker inject for other services change nothing.
- *   VARIABLES-4 membership.needs_secret is set unless a client of the quorum could gain no more than it has through a
- *               listener without TLS, login and ACLs.
+ *   VARIABLES-4 membership.needs_secret is set unless the variables let anybody do everything, including changing
+ *               ACLs, through a listener without TLS and login.
  */
 #ifndef TOOLS_DEV_VARIABLES_VARIABLES_H
 #define TOOLS_DEV_VARIABLES_VARIABLES_H
