@@ -297,6 +297,16 @@ struct property *properties_find(const struct properties *list, const char *name
 	return NULL;
 }
 
+void properties_trim(struct properties *list)
+{
+	for (uint32_t i = 0; i < list->n; i++) {
+		char *value = list->v[i].value;
+
+		for (size_t len = strlen(value); len > 0 && (unsigned char)value[len - 1] <= ' ';)
+			value[--len] = 0;
+	}
+}
+
 void properties_release(struct properties *list)
 {
 	for (uint32_t i = 0; i < list->n; i++)

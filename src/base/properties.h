@@ -47,6 +47,8 @@ int properties_parse(struct properties *list, const char *file, const char *text
 void properties_set(struct properties *list, const char *name, size_t name_len, const char *value);
 /* NULL: there is no such entry. */
 struct property *properties_find(const struct properties *list, const char *name);
+/* Removes the white space after each value, as Kafka does with its settings. */
+void properties_trim(struct properties *list);
 void properties_release(struct properties *list);
 
 /* A warning about a value that probably does not mean what its author meant; NULL: there is none. */

@@ -43,7 +43,7 @@ static int64_t get_number(struct reader *r, const char *name, int64_t fallback, 
 
 	if (!text)
 		return fallback;
-	if (conf_parse_int(conf_trim(str_of(text)), &number) && number >= least && number <= most)
+	if (conf_parse_int(str_of(text), &number) && number >= least && number <= most)
 		return number;
 	(void)snprintf(reason, sizeof reason, "it must be a number from %lld to %lld", (long long)least,
 		       (long long)most);
@@ -61,7 +61,7 @@ static int get_choice(struct reader *r, const char *name, const char *choices, i
 	if (!text)
 		return fallback;
 	for (int i = 0; rest.len >= 0; i++)
-		if (str_eq(str_next_field(&rest, '|'), conf_trim(str_of(text))))
+		if (str_is_nocase(str_next_field(&rest, '|'), text))
 			return i;
 	(void)snprintf(reason, sizeof reason, "it must be one of %s", choices);
 	refuse(r, name, reason);

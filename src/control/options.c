@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/conf.h"
 #include "base/mem.h"
 #include "base/str.h"
 #include "control/advertised.h"
@@ -156,6 +157,7 @@ static bool apply_file(struct options *options, char *why)
 {
 	char problem[CONTROL_WHY_BYTES];
 
+	properties_trim(&options->file);
 	for (uint32_t i = options->file.n; i-- > 0;) {
 		struct property *entry = &options->file.v[i];
 		const struct setting *setting = find_setting(entry->name, problem);
@@ -164,8 +166,6 @@ static bool apply_file(struct options *options, char *why)
 			property_message(entry, problem, why, CONTROL_WHY_BYTES);
 			return false;
 		}
-		for (size_t len = strlen(entry->value); len > 0 && strchr(" \t", entry->value[len - 1]);)
-			entry->value[--len] = 0;
 		if (!*value_of(options, setting) && entry->value[0])
 			*value_of(options, setting) = entry->value;
 	}
@@ -492,6 +492,18 @@ static bool read_arguments(struct options *options, int argc, char **argv, const
 	return true;
 }
 
+/* Applies the default, and writes True or FALSE in lower case. */
+static void complete_setting(struct options *options, const struct setting *setting)
+{
+	const char **value = value_of(options, setting);
+	bool is_boolean = setting->fallback && is_either(setting->fallback, "true", "false"), flag;
+
+	if (!*value)
+		*value = setting->fallback;
+	else if (is_boolean && conf_parse_bool(str_of(*value), &flag))
+		*value = flag ? "true" : "false";
+}
+
 bool options_parse(struct options *options, int argc, char **argv, char *why)
 {
 	const char *file = NULL;
@@ -502,8 +514,7 @@ bool options_parse(struct options *options, int argc, char **argv, char *why)
 		     !apply_file(options, why)))
 		return false;
 	for (size_t i = 0; i < SETTINGS_N; i++)
-		if (!*value_of(options, &settings[i]))
-			*value_of(options, &settings[i]) = settings[i].fallback;
+		complete_setting(options, &settings[i]);
 	if (options->kubernetes.create_secrets || options->kubernetes.reset_store)	/* they need no other setting */
 		return true;
 	const char *problem = find_problem(options);

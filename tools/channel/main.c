@@ -329,6 +329,7 @@ int main(int argc, char **argv)
 		printable_line(stderr, "moldau-channel: %s", why);
 		return CLI_USAGE;
 	}
+	properties_trim(&properties);
 	if (!channel_settings_read(&properties, &settings, why))
 		refuse(options.file, why);
 	ports = (struct channel_ports){ .host = &host, .clock = clock_os() };

@@ -294,6 +294,18 @@ def test_kafkas_settings_without_effect_are_described_with_their_default_or_the_
     assert expected.items() <= described(pair).items()
 
 
+def test_the_other_daemons_trim_values_and_ignore_the_case_of_booleans(tmp_path):
+    (tmp_path / "channel.conf").write_text(
+        "name=lake \ntopic=orders\t\nbootstrap.servers=127.0.0.1:1\niceberg.table=sales.orders \n"
+        "iceberg.maintenance=False \niceberg.catalog.url=http://127.0.0.1:1 \n"
+        "storage.s3.endpoint.url=http://127.0.0.1:1\n")
+    (tmp_path / "control.conf").write_text(f"data.dir={tmp_path}/control\nstrict=True \nallow-http=FALSE\n")
+    for command in (f"{BUILD}/moldau-channel", "--check", tmp_path / "channel.conf"), \
+                   (f"{BUILD}/moldau-control", "-n", "-c", tmp_path / "control.conf"):
+        r = run(*command)
+        assert r.returncode == 0, r.stderr
+
+
 @pytest.mark.parametrize("name, warns", [("NOPE", True), ("plaintext", False)])
 def test_an_inter_broker_listener_that_does_not_exist_gets_a_warning(pair, name, warns):
     r = run(*write_broker_file(pair, f"inter.broker.listener.name={name}\n"), "-n")
