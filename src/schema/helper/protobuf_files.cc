@@ -96,17 +96,24 @@ std::string hide_map_entries(std::string text)
 	return text;
 }
 
-void restore_map_entries(pb::RepeatedPtrField<pb::DescriptorProto> *messages)
+/* Sets the hidden options as the parser does for map<K, V>. Returns whether there were any. */
+bool restore_map_entries(pb::RepeatedPtrField<pb::DescriptorProto> *messages)
 {
-	for (pb::DescriptorProto &message : *messages) {
-		restore_map_entries(message.mutable_nested_type());
-		for (int i = 0; i < message.options().uninterpreted_option_size(); i++) {
-			auto *name = message.mutable_options()->mutable_uninterpreted_option(i)->mutable_name(0);
+	bool has_any = false;
 
-			if (!name->is_extension() && name->name_part() == "MAP_ENTRY")
-				name->set_name_part("map_entry");
+	for (pb::DescriptorProto &message : *messages) {
+		has_any |= restore_map_entries(message.mutable_nested_type());
+		for (int i = message.options().uninterpreted_option_size(); i-- > 0;) {
+			const pb::UninterpretedOption &option = message.options().uninterpreted_option(i);
+
+			if (option.name(0).is_extension() || option.name(0).name_part() != "MAP_ENTRY")
+				continue;
+			message.mutable_options()->set_map_entry(option.identifier_value() == "true");
+			message.mutable_options()->mutable_uninterpreted_option()->DeleteSubrange(i, 1);
+			has_any = true;
 		}
 	}
+	return has_any;
 }
 
 /* A registry has a schema as source text, or as a FileDescriptorProto in base64. */
@@ -126,7 +133,7 @@ bool parse_file(const std::string &text, protobuf_source *ret, first_error *erro
 	parser.RecordErrorsTo(error);
 	if (!parser.Parse(&tokenizer, &ret->file))
 		return false;
-	restore_map_entries(ret->file.mutable_message_type());
+	ret->spells_out_maps = restore_map_entries(ret->file.mutable_message_type());
 	return true;
 }
 

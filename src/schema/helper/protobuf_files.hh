@@ -25,6 +25,7 @@ extern "C" {
 struct protobuf_source {
 	google::protobuf::FileDescriptorProto file;
 	bool is_descriptor = false;	/* it came in base64 */
+	bool spells_out_maps = false;	/* its text declares the messages of map entries */
 	bool has_known_options = false;	/* the descriptor in the pool has all of them */
 };
 

@@ -377,7 +377,8 @@ scope open_scope(const printer &p, const pb::DescriptorProto &type, const pb::De
 		if (!field->is_map() || field->message_type()->containing_type() != linked)
 			continue;
 		int index = field->message_type()->index();
-		bool is_written_inline = !p.source.is_descriptor && type.nested_type(index).options().map_entry();
+		bool is_written_inline = !p.source.is_descriptor && !p.source.spells_out_maps &&
+					 type.nested_type(index).options().map_entry();
 
 		s.is_inline[static_cast<size_t>(index)] = p.is_normalized ? has_only_entries : is_written_inline;
 	}
@@ -417,10 +418,12 @@ string print_fields(printer &p, scope &s, const pb::DescriptorProto &type, const
 string print_body(printer &p, const pb::DescriptorProto &type, const pb::Descriptor *linked)
 {
 	scope s = open_scope(p, type, linked);
-	bool is_implicit_entry = !p.source.is_descriptor && type.options().map_entry();
 	string body = paragraph(print_reserved(p, type, false)), ranges;
+	texts special;
 
-	body += paragraph(print_statements(is_implicit_entry ? texts{ "map_entry = true" } : list_options(p, type)));
+	if (!p.source.is_descriptor && type.options().map_entry())
+		special.emplace_back("map_entry = true");
+	body += paragraph(print_statements(list_options(p, type, special)));
 	body += print_fields(p, s, type, linked);
 	for (int i : order(p, type.extension_range_size(), [&](int at) { return type.extension_range(at).start(); })) {
 		const auto &range = type.extension_range(i);
