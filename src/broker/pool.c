@@ -2,6 +2,7 @@
 #include "broker/pool.h"
 
 #include "base/assert.h"
+#include "base/conf.h"
 #include "broker/inter_broker.h"
 #include "meta/image.h"
 
@@ -124,6 +125,26 @@ static struct kafka_client *choose_client(struct broker_pool *pool, struct pool_
 	return best;
 }
 
+/*
+ * A container's advertised address is often a mapped port, which cannot be reached from inside. The schema registry
+ * must work with a single broker there. A certificate is valid only for the advertised name.
+ */
+static void prefer_bound_address(const struct role_env *env, struct image_endpoint *endpoint)
+{
+	struct conf_listener listeners[CONF_LISTENERS_MAX];
+	char unused[CONF_ERR_BYTES];
+	int n = conf_listeners(env->conf, listeners, unused);
+	const struct conf_listener *own = &listeners[conf_inter_broker_listener(env->conf, listeners, n)];
+
+	if (!str_is(own->protocol, "PLAINTEXT") && !str_is(own->protocol, "SASL_PLAINTEXT"))
+		return;
+	endpoint->port = own->port;
+	if (own->host.len <= 0 || str_is(own->host, "0.0.0.0"))
+		endpoint->host = STR("127.0.0.1");
+	else
+		endpoint->host = str_is(own->host, "::") ? STR("::1") : own->host;
+}
+
 /* POOL-1 */
 static bool set_address(const struct broker_pool *pool, const struct image *image, int32_t broker,
 			struct kafka_client *client)
@@ -132,6 +153,8 @@ static bool set_address(const struct broker_pool *pool, const struct image *imag
 
 	if (!inter_broker_endpoint(pool->env, image, broker, &endpoint))
 		return false;
+	if (broker == pool->env->node_id && pool->env->proc == PROC_REGISTRY)
+		prefer_bound_address(pool->env, &endpoint);
 	kafka_client_set_address(client, endpoint.host, endpoint.port);
 	return true;
 }

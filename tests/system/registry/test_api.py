@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from harness.broker_registry import MEDIA_TYPE, Registry, listeners, record
-from harness.cluster import children, wait_for
+from harness.cluster import children, free_port, wait_for
 from harness.health import codes
 from harness.replicated import ReplicatedCluster, has_exited
 
@@ -178,6 +178,16 @@ def test_health_lists_nothing_while_it_serves(cluster, registry):
     registry.register("healthy", '"bytes"')
     time.sleep(1.2)         # it reviews itself every second
     assert not {code for code in codes(cluster) if code.startswith("registry")}
+
+
+def test_a_single_broker_needs_no_way_to_its_advertised_address():
+    mapped = ReplicatedCluster(brokers=1, plaintext=True, settings=listeners("http") | {
+        "advertised.listeners": f"PLAINTEXT://127.0.0.1:{free_port()}"})
+    try:
+        assert Registry(mapped.start().brokers[1]).register("s", '"int"') == 1
+        mapped.finish()
+    finally:
+        mapped.kill_all()
 
 
 def test_its_processes_are_replaced(cluster, registry):
