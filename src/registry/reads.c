@@ -7,6 +7,7 @@
 #include "registry/call_in.h"
 
 #define SCHEMAS_A_PAGE 1000
+#define PAGE_BYTES_MAX (32 << 20)
 
 /* ---- descriptions ---- */
 
@@ -30,6 +31,11 @@ static json_t *describe_with_text(const struct registry_version *version, json_t
 	if (version->is_deleted)
 		json_object_set_new(described, "deleted", json_true());
 	return described;
+}
+
+static json_t *describe_as_stored(const struct registry_version *version)
+{
+	return describe_with_text(version, json_string(version->schema->content.text.p));
 }
 
 json_t *call_describe_version(struct registry_call *call, const struct registry_version *version)
@@ -129,6 +135,7 @@ void route_list_schemas(struct registry_call *call)
 	const struct registry_subject **subjects = select_subjects(call);
 	struct page page = open_page(call, SCHEMAS_A_PAGE);
 	bool is_latest_only = call_flag(call, "latestOnly");
+	size_t bytes = 0;
 
 	for (size_t i = 0; subjects[i] && page.room > 0; i++) {
 		const struct registry_version *latest = registry_find_latest(subjects[i]);
@@ -136,14 +143,18 @@ void route_list_schemas(struct registry_call *call)
 		for (int32_t k = 0; k < subjects[i]->versions_n; k++) {
 			const struct registry_version *version = subjects[i]->versions[k];
 
-			if ((!is_latest_only || version == latest) && page_takes(&page, version->is_deleted))
-				json_array_append_new(page.entries,
-						      describe_with_text(version,
-									 json_string(version->schema->content.text.p)));
+			if ((is_latest_only && version != latest) || !page_takes(&page, version->is_deleted))
+				continue;
+			bytes += (size_t)version->schema->content.text.len;
+			if (bytes <= PAGE_BYTES_MAX)
+				json_array_append_new(page.entries, describe_as_stored(version));
 		}
 	}
 	mem_free((void *)subjects);
 	call_respond(call, page.entries);
+	if (bytes > PAGE_BYTES_MAX)
+		registry_call_fail(call, REGISTRY_TOO_LARGE, "These schemas have more than %d MiB. Set a lower limit.",
+				   PAGE_BYTES_MAX >> 20);
 }
 
 void route_list_versions(struct registry_call *call)

@@ -22,6 +22,7 @@
 #define HELD_BYTES_MAX (UINT64_C(64) << 20)
 #define TIMEOUT_US 20000000		/* below the timeouts of Confluent's clients */
 #define STALE_AFTER_US 3000000
+#define BUSY_MESSAGE "The registry has too many unfinished requests. Try again."
 
 enum stage { AWAITS_LOG, ASKING, AWAITS_WRITER, WRITING, ANSWERED, FINISHED };
 
@@ -35,10 +36,11 @@ struct registry_request {
 	uint64_t deadline_us;
 	uint64_t barrier;		/* 0: it has not asked for one */
 	bool needs_barrier;		/* the older state did not give it a success */
-	size_t body_bytes;
-	struct schema_lane *lane;	/* this and the next two are the thread's while it is ASKING */
+	size_t body_bytes, question_bytes;	/* its part of held_bytes */
+	struct schema_lane *lane;	/* this and the next three are the thread's while it is ASKING */
 	enum schema_answer answer;
 	struct buf result;
+	bool is_late;			/* the question was not asked */
 	char peer[64];
 	struct bytes identity;
 	uint8_t identity_bytes[];
@@ -140,21 +142,34 @@ static void run_question(struct work *work)
 {
 	struct registry_request *r = (struct registry_request *)work;
 
-	r->answer = r->lane->ask(r->lane, r->call->question, bytes_of_buf(&r->call->payload), &r->result);
+	/* Hard checks take seconds each, so a queue of them would otherwise outlast its clients by hours. */
+	r->is_late = registry_now_us(r->process) >= r->deadline_us;
+	if (!r->is_late)
+		r->answer = r->lane->ask(r->lane, r->call->question, bytes_of_buf(&r->call->payload), &r->result);
 }
 
 static void on_answered(struct work *work)
 {
 	struct registry_request *r = (struct registry_request *)work;
 
+	r->process->held_bytes -= r->question_bytes;
 	r->stage = ANSWERED;
 	registry_schedule(r->process);
 }
 
 static void ask(struct registry_request *r)
 {
-	const struct registry_ports *ports = r->process->env->registry;
+	struct registry_process *p = r->process;
+	const struct registry_ports *ports = p->env->registry;
 
+	/* With its references, a question can be far larger than the request. */
+	if (p->requests_n > REQUESTS_MAX || p->held_bytes + r->call->payload.len > HELD_BYTES_MAX) {
+		registry_call_fail(r->call, REGISTRY_BUSY, BUSY_MESSAGE);
+		respond(r);
+		return;
+	}
+	r->question_bytes = r->call->payload.len;
+	p->held_bytes += r->question_bytes;
 	r->stage = ASKING;
 	r->lane = r->call->question == SCHEMA_CHECK ? ports->checker : ports->parser;
 	r->work = (struct work){ .run = run_question, .done = on_answered };
@@ -168,6 +183,10 @@ static bool take_answer(struct registry_request *r)
 	struct registry_process *p = r->process;
 	struct str text = r->result.len > 0 ? str_of_bytes(bytes_of_buf(&r->result)) : STR("");
 
+	if (r->is_late) {
+		time_out(r);
+		return false;
+	}
 	p->helper_why[0] = 0;
 	if (r->answer != SCHEMA_UNAVAILABLE) {
 		registry_call_take_result(r->call, r->answer == SCHEMA_ANSWERED, text);
@@ -321,7 +340,7 @@ bool registry_requests_admit(struct registry_process *p, const struct registry_i
 {
 	if (p->requests_n < REQUESTS_MAX && p->held_bytes + (uint64_t)input->body.len <= HELD_BYTES_MAX)
 		return true;
-	registry_refuse(p, reply, REGISTRY_BUSY, "The registry has too many unfinished requests. Try again.");
+	registry_refuse(p, reply, REGISTRY_BUSY, BUSY_MESSAGE);
 	return false;
 }
 
