@@ -65,16 +65,18 @@ struct proposal {
 	char key[24];			/* of its results: differs if its references come to mean other schemas */
 	bool normalizes;
 	const char *parsed;		/* NULL until proposal_parse() */
+	const char *defect;		/* why it can only be looked up or imported, or NULL */
 };
 
 /* The caller releases it in any case. */
 bool proposal_read(struct registry_call *call, struct proposal *ret);
 void proposal_release(struct proposal *proposal);
 bool proposal_parse(struct registry_call *call, struct proposal *proposal);
+bool proposal_require_validity(struct registry_call *call, const struct proposal *proposal);
 /* The version that a reference names, or NULL. It sets no outcome. */
 struct registry_version *definition_find_target(const struct registry_state *state, const json_t *reference);
-/* Sets schema->parsed. */
-bool definition_parse_stored(struct registry_call *call, struct registry_schema *schema);
+/* Sets one of the schema's layouts. */
+bool definition_parse_stored(struct registry_call *call, struct registry_schema *schema, bool normalizes);
 /* A new JSON string, in the format that the query names. */
 json_t *definition_format(struct registry_call *call, const struct registry_schema *schema);
 /* Appends the reasons why the reader cannot read what the other schema has written. */

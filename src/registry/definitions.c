@@ -173,29 +173,48 @@ void proposal_release(struct proposal *proposal)
 	json_decref(proposal->given.references);
 }
 
-/* option: a member of the definition that is set to true, or NULL. */
+enum parse_option { NORMALIZE = 1, LENIENT = 2, SERIALIZE = 4 };
+
 static bool ask_to_parse(struct registry_call *call, const char *key, const struct registry_content *content,
-			 const char *option)
+			 unsigned options)
 {
 	json_t *definition = make_definition(call, content, content->text.p);
 
 	if (!definition)
 		return false;
-	if (option)
-		json_object_set_new(definition, option, json_true());
+	json_object_set_new(definition, "normalize", json_boolean(options & NORMALIZE));
+	json_object_set_new(definition, "lenient", json_boolean(options & LENIENT));
+	json_object_set_new(definition, "serialize", json_boolean(options & SERIALIZE));
 	return call_ask(call, key, SCHEMA_PARSE, definition);
 }
 
+/* Other registries have stored schemas that are not valid, and their applications must still find them. */
 bool proposal_parse(struct registry_call *call, struct proposal *proposal)
 {
-	struct call_result result;
+	unsigned options = proposal->normalizes ? NORMALIZE : 0;
+	struct call_result strict, lenient;
+	char key[KEY_BYTES];
 
-	if (!call_find_result(call, proposal->key, &result))
-		return ask_to_parse(call, proposal->key, &proposal->given, proposal->normalizes ? "normalize" : NULL);
-	if (!result.is_done)
-		return registry_call_fail(call, REGISTRY_INVALID_SCHEMA, "Invalid schema: %s", result.text);
-	proposal->parsed = result.text;
+	if (!call_find_result(call, proposal->key, &strict))
+		return ask_to_parse(call, proposal->key, &proposal->given, options);
+	if (strict.is_done) {
+		proposal->parsed = strict.text;
+		return true;
+	}
+	proposal->defect = strict.text;
+	(void)snprintf(key, sizeof key, "%s lenient", proposal->key);
+	if (!call_find_result(call, key, &lenient))
+		return ask_to_parse(call, key, &proposal->given, options | LENIENT);
+	if (!lenient.is_done)
+		return proposal_require_validity(call, proposal);
+	proposal->parsed = lenient.text;
 	return true;
+}
+
+bool proposal_require_validity(struct registry_call *call, const struct proposal *proposal)
+{
+	return !proposal->defect ||
+	       registry_call_fail(call, REGISTRY_INVALID_SCHEMA, "Invalid schema: %s", proposal->defect);
 }
 
 static bool ask_to_check(struct registry_call *call, const char *key, const struct proposal *proposal,
@@ -252,19 +271,20 @@ static bool is_resolvable(const struct registry_call *call, const struct registr
 	return is_resolved;
 }
 
-bool definition_parse_stored(struct registry_call *call, struct registry_schema *schema)
+bool definition_parse_stored(struct registry_call *call, struct registry_schema *schema, bool normalizes)
 {
+	struct registry_layout *layout = &schema->layouts[normalizes];
 	struct call_result result;
 	char key[KEY_BYTES];
 
-	if (schema->is_parsed || !is_resolvable(call, schema))
+	if (layout->is_known || !is_resolvable(call, schema))
 		return true;
-	(void)snprintf(key, sizeof key, "stored %d", schema->id);
+	(void)snprintf(key, sizeof key, "stored %d %d", schema->id, normalizes);
 	if (!call_find_result(call, key, &result))
-		return ask_to_parse(call, key, &schema->content, NULL);
-	schema->is_parsed = true;
+		return ask_to_parse(call, key, &schema->content, normalizes ? LENIENT | NORMALIZE : LENIENT);
+	layout->is_known = true;
 	if (result.is_done && !str_is(schema->content.text, result.text))
-		schema->parsed = mem_strdup(result.text, strlen(result.text));
+		layout->text = mem_strdup(result.text, strlen(result.text));
 	json_object_del(call->results, key);
 	return true;
 }
@@ -284,7 +304,7 @@ json_t *definition_format(struct registry_call *call, const struct registry_sche
 		return json_stringn_nocheck(schema->content.text.p, (size_t)schema->content.text.len);
 	(void)snprintf(key, sizeof key, "serialized %d", schema->id);
 	if (!call_find_result(call, key, &result))
-		ask_to_parse(call, key, &schema->content, "serialize");
+		ask_to_parse(call, key, &schema->content, LENIENT | SERIALIZE);
 	else if (!result.is_done)
 		registry_call_fail(call, REGISTRY_INVALID_SCHEMA, "Schema %d cannot be serialized: %s", schema->id,
 				   result.text);

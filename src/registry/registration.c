@@ -18,11 +18,12 @@ static bool has_same_references(const struct registry_content *a, const struct r
 static bool is_same(const struct registry_schema *schema, const struct proposal *proposal)
 {
 	const struct registry_content *stored = &schema->content;
+	const char *layout = schema->layouts[proposal->normalizes].text;
 	bool has_same_text = !proposal->normalizes && str_eq(stored->text, proposal->given.text);
 
 	if (proposal->parsed && strcmp(stored->text.p, proposal->parsed) == 0)
 		has_same_text = true;
-	if (proposal->parsed && schema->parsed && strcmp(schema->parsed, proposal->parsed) == 0)
+	if (proposal->parsed && layout && strcmp(layout, proposal->parsed) == 0)
 		has_same_text = true;
 	return has_same_text && strcmp(stored->type, proposal->given.type) == 0 &&
 	       has_same_references(stored, &proposal->given);
@@ -58,7 +59,7 @@ static bool find_in_subject(struct registry_call *call, struct proposal *proposa
 	if ((*ret = scan_versions(subject, proposal, with_deleted)))
 		return true;
 	for (int32_t i = 0; subject && i < subject->versions_n; i++)
-		if (!definition_parse_stored(call, subject->versions[i]->schema))
+		if (!definition_parse_stored(call, subject->versions[i]->schema, proposal->normalizes))
 			return false;
 	*ret = scan_versions(subject, proposal, with_deleted);
 	return true;
@@ -146,6 +147,7 @@ void route_test_compatibility(struct registry_call *call)
 	json_t *reasons = json_array();
 
 	if (proposal_read(call, &proposal) && proposal_parse(call, &proposal) &&
+	    proposal_require_validity(call, &proposal) &&
 	    (call->selector ? check_named_version : check_subject)(call, &proposal, reasons))
 		call_respond(call, json_pack("{sb sO*}", "is_compatible", json_array_size(reasons) == 0, "messages",
 					     call_flag(call, "verbose") ? reasons : NULL));
@@ -301,7 +303,7 @@ static bool choose_id(struct registry_call *call, const struct proposal *proposa
 	struct registry_schema *schema = p->id < 0 ? registry_find_content(state, content) :
 						     registry_find_schema(state, p->id);
 
-	if (schema && p->id >= 0 && !definition_parse_stored(call, schema))
+	if (schema && p->id >= 0 && !definition_parse_stored(call, schema, proposal->normalizes))
 		return false;
 	if (schema && !is_same(schema, proposal))
 		return registry_call_fail(call, REGISTRY_NOT_PERMITTED,
@@ -330,6 +332,15 @@ static void remove_deleted_duplicates(struct registry_call *call, const struct r
 	}
 }
 
+/* What an import is spared. */
+static bool check_new_version(struct registry_call *call, const struct registry_subject *subject,
+			      const struct proposal *proposal)
+{
+	if (!proposal_require_validity(call, proposal) || !check_inheritance(call, subject))
+		return false;
+	return check_targets_are_live(call, proposal) && require_compatibility(call, proposal);
+}
+
 static void add_version(struct registry_call *call, struct proposal *proposal, struct placement p)
 {
 	const struct registry_subject *subject = registry_find_subject(call->view.state, call->subject);
@@ -337,9 +348,7 @@ static void add_version(struct registry_call *call, struct proposal *proposal, s
 
 	if (!check_mode(call, &p) || !check_room(call, subject) || !proposal_parse(call, proposal))
 		return;
-	if (!is_import && !(check_inheritance(call, subject) && check_targets_are_live(call, proposal)))
-		return;
-	if (!is_import && !require_compatibility(call, proposal))
+	if (!is_import && !check_new_version(call, subject, proposal))
 		return;
 	struct registry_content content = proposal->given;
 

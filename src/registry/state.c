@@ -204,7 +204,8 @@ static void remove_schema(struct registry_state *state, struct registry_schema *
 	json_decref(schema->content.references);
 	json_decref(schema->content.extras);
 	mem_free(schema->references);
-	mem_free(schema->parsed);
+	mem_free(schema->layouts[false].text);
+	mem_free(schema->layouts[true].text);
 	mem_free(schema);
 }
 

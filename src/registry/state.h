@@ -29,6 +29,11 @@ struct registry_content {
 	json_t *extras;			/* the metadata and ruleSet that another registry has stored, or NULL */
 };
 
+struct registry_layout {		/* what SCHEMA_PARSE makes of a stored text */
+	bool is_known;
+	char *text;			/* NULL: the stored text itself */
+};
+
 struct registry_schema {		/* it exists while a version has it */
 	struct smap_node by_id, by_content;
 	int32_t id;
@@ -38,8 +43,7 @@ struct registry_schema {		/* it exists while a version has it */
 	struct registry_version *versions;
 	/* Caches, which requests may set. */
 	uint64_t visit;			/* of the last search that reached it */
-	bool is_parsed;
-	char *parsed;			/* what SCHEMA_PARSE makes of the text; NULL: the text itself */
+	struct registry_layout layouts[2];	/* without and with normalization */
 	char key[];			/* of by_content */
 };
 

@@ -163,6 +163,23 @@ def test_modes(registry):
     assert registry.register("after-import", record("a", name="After")) == taken + 51
 
 
+def test_an_invalid_default_can_be_imported_and_found_but_not_registered(registry):
+    schema = {"type": "record", "name": "Old", "fields": [{"name": "a", "type": "int", "default": "none"}]}
+    assert registry.error("POST", "/subjects/old/versions", {"schema": json.dumps(schema)}) == 42201
+    registry.ok("PUT", "/mode/old", {"mode": "IMPORT"})
+    registry.register("old", json.dumps(schema), id=9000)
+    registry.ok("DELETE", "/mode/old")
+    assert registry.register("old", json.dumps(schema, indent=1)) == 9000
+
+
+def test_normalizing_finds_a_version_that_was_stored_without(registry):
+    one, other = '{"type":"object","title":"T"}', '{"title":"T","type":"object"}'
+    number = registry.register("normal", one, schemaType="JSON")
+    body = {"schema": other, "schemaType": "JSON"}
+    assert registry.error("POST", "/subjects/normal", body) == 40403
+    assert registry.ok("POST", "/subjects/normal/versions?normalize=true", body)["id"] == number
+
+
 def test_no_client_can_make_the_topic_lose_records(cluster, registry):
     registry.register("kept", '"bytes"')
     for change in (("delete", "_schemas"), ("alter", "_schemas", "--config", "cleanup.policy=compact,delete"),
