@@ -11,6 +11,7 @@
 #include "broker/registry/registry.h"
 #include "broker/security.h"
 #include "broker/supervisor/super.h"
+#include "os/crypto/hash_os.h"
 #include "os/crypto/tls_os.h"
 #include "os/http/http_server_os.h"
 #include "os/work_os.h"
@@ -262,7 +263,8 @@ bool registry_host_open(struct registry_host *host, struct role_env *env, struct
 	host->loop = loop;
 	host->parser.port.work = work_os_new_urgent(loop);
 	host->checker.port.work = work_os_new_urgent(loop);
-	host->ports = (struct registry_ports){ &host->parser.port, &host->checker.port, work_os_new(loop) };
+	host->ports = (struct registry_ports){ &host->parser.port, &host->checker.port, work_os_new(loop),
+					       hash_os_try_md5 };
 	env->registry = &host->ports;
 	loop_os_watch(loop, host->parser.converter.process.launcher.life_fd, on_launcher_gone, host);
 	loop_os_watch(loop, host->checker.converter.process.launcher.life_fd, on_launcher_gone, host);

@@ -9,7 +9,7 @@
 
 struct registry_route {
 	const char *method;
-	const char *path;		/* $ stands for a subject, and # for a version or an id */
+	const char *path;		/* $ stands for a subject, and # for a version, an id or a GUID */
 	void (*handle)(struct registry_call *call);
 	enum registry_freshness freshness;
 	const char *action;
@@ -111,6 +111,8 @@ void route_delete_mode(struct registry_call *call);
 
 /* Adds the members that describe a schema. It takes over the text. */
 void call_describe_content(json_t *object, const struct registry_content *content, json_t *text);
+/* Adds nothing for a zero one. */
+void call_describe_guid(json_t *object, const struct uuid *guid);
 /* A new object with the subject, the version, the id and the schema. */
 json_t *call_describe_version(struct registry_call *call, const struct registry_version *version);
 void route_list_subjects(struct registry_call *call);
@@ -120,6 +122,7 @@ void route_list_referrers(struct registry_call *call);
 void route_get_version(struct registry_call *call);
 void route_get_version_text(struct registry_call *call);
 void route_get_schema(struct registry_call *call);
+void route_get_schema_by_guid(struct registry_call *call);
 void route_get_schema_text(struct registry_call *call);
 void route_list_subjects_of_schema(struct registry_call *call);
 void route_list_versions_of_schema(struct registry_call *call);

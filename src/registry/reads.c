@@ -22,11 +22,23 @@ void call_describe_content(json_t *object, const struct registry_content *conten
 	json_object_set_new(object, "schema", text);
 }
 
+void call_describe_guid(json_t *object, const struct uuid *guid)
+{
+	char hex[2 * sizeof guid->b + 1];
+
+	if (uuid_is_zero(guid))
+		return;
+	hex_encode((struct bytes){ guid->b, sizeof guid->b }, hex);
+	json_object_set_new(object, "guid",
+			    json_sprintf("%.8s-%.4s-%.4s-%.4s-%.12s", hex, hex + 8, hex + 12, hex + 16, hex + 20));
+}
+
 static json_t *describe_with_text(const struct registry_version *version, json_t *text)
 {
 	json_t *described = json_pack("{ss si si}", "subject", version->subject->name, "version", version->number,
 				      "id", version->schema->id);
 
+	call_describe_guid(described, &version->schema->guid);
 	call_describe_content(described, &version->schema->content, text);
 	if (version->is_deleted)
 		json_object_set_new(described, "deleted", json_true());
@@ -236,7 +248,7 @@ void route_list_referrers(struct registry_call *call)
 
 /* ---- one schema ---- */
 
-static bool check_schema_access(struct registry_call *call, struct registry_schema *schema)
+static bool check_schema_access(struct registry_call *call, const struct registry_schema *schema)
 {
 	if (registry_allows_schema(&call->caller, call->view.state, schema))
 		return true;
@@ -264,10 +276,9 @@ static const struct registry_schema *find_readable_schema(struct registry_call *
 	return schema && check_schema_access(call, schema) ? schema : NULL;
 }
 
-void route_get_schema(struct registry_call *call)
+static void respond_with_schema(struct registry_call *call, const struct registry_schema *schema)
 {
-	const struct registry_schema *schema = find_readable_schema(call);
-	json_t *text = schema ? definition_format(call, schema) : NULL;
+	json_t *text = definition_format(call, schema);
 
 	if (!text)
 		return;
@@ -277,6 +288,37 @@ void route_get_schema(struct registry_call *call)
 	if (call_flag(call, "fetchMaxId"))
 		json_object_set_new(described, "maxId", json_integer(call->view.state->ledger.next_id - 1));
 	call_respond(call, described);
+}
+
+void route_get_schema(struct registry_call *call)
+{
+	const struct registry_schema *schema = find_readable_schema(call);
+
+	if (schema)
+		respond_with_schema(call, schema);
+}
+
+static bool parse_guid(const char *text, struct uuid *ret)
+{
+	char hex[2 * sizeof ret->b];
+	size_t n = 0;
+
+	for (; *text && n < sizeof hex; text++)
+		if (*text != '-')
+			hex[n++] = *text;
+	return !*text && n == sizeof hex && hex_decode((struct str){ hex, sizeof hex }, ret->b);
+}
+
+void route_get_schema_by_guid(struct registry_call *call)
+{
+	struct uuid guid;
+	const struct registry_schema *schema =
+		parse_guid(call->selector, &guid) ? registry_find_guid(call->view.state, &guid) : NULL;
+
+	if (!schema)
+		registry_call_fail(call, REGISTRY_NO_SCHEMA, "Schema %s not found", call->selector);
+	else if (check_schema_access(call, schema))
+		respond_with_schema(call, schema);
 }
 
 void route_get_schema_text(struct registry_call *call)

@@ -7,13 +7,6 @@
 
 /* ---- finding the same schema ---- */
 
-static bool has_same_references(const struct registry_content *a, const struct registry_content *b)
-{
-	if (!a->references || !b->references)
-		return a->references == b->references;
-	return json_equal(a->references, b->references);
-}
-
 /* By what is known so far of the two texts. */
 static bool is_same(const struct registry_schema *schema, const struct proposal *proposal)
 {
@@ -25,8 +18,7 @@ static bool is_same(const struct registry_schema *schema, const struct proposal 
 		has_same_text = true;
 	if (proposal->parsed && layout && strcmp(layout, proposal->parsed) == 0)
 		has_same_text = true;
-	return has_same_text && strcmp(stored->type, proposal->given.type) == 0 &&
-	       has_same_references(stored, &proposal->given);
+	return has_same_text && registry_differ_only_in_text(stored, &proposal->given);
 }
 
 static const struct registry_version *scan_versions(const struct registry_subject *subject,
@@ -332,6 +324,14 @@ static void remove_deleted_duplicates(struct registry_call *call, const struct r
 	}
 }
 
+static void respond_with_id(struct registry_call *call, int32_t id, struct uuid guid)
+{
+	json_t *response = json_pack("{si}", "id", id);
+
+	call_describe_guid(response, &guid);
+	call_respond(call, response);
+}
+
 /* What an import is spared. */
 static bool check_new_version(struct registry_call *call, const struct registry_subject *subject,
 			      const struct proposal *proposal)
@@ -358,7 +358,7 @@ static void add_version(struct registry_call *call, struct proposal *proposal, s
 	remove_deleted_duplicates(call, subject, &p);
 	records_put_version(call, p.version, p.id, &content, false);
 	(void)snprintf(call->detail, sizeof call->detail, "version=%d,id=%d", p.version, p.id);
-	call_respond(call, json_pack("{si}", "id", p.id));
+	respond_with_id(call, p.id, registry_guid_of(call->view.state, &content));
 }
 
 static bool is_placed_as_wanted(const struct registry_version *version, const struct placement *wanted)
@@ -378,7 +378,7 @@ void route_register_schema(struct registry_call *call)
 		return;
 	if (proposal_read(call, &proposal) && find_in_subject(call, &proposal, false, &found)) {
 		if (found && is_placed_as_wanted(found, &wanted))
-			call_respond(call, json_pack("{si}", "id", found->schema->id));
+			respond_with_id(call, found->schema->id, found->schema->guid);
 		else
 			add_version(call, &proposal, wanted);
 	}

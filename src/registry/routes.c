@@ -22,6 +22,7 @@ static const struct registry_route routes[] = {
 	{ "GET", "schemas/ids/#/schema", route_get_schema_text, REGISTRY_ANY_STATE, NULL },
 	{ "GET", "schemas/ids/#/subjects", route_list_subjects_of_schema, REGISTRY_NEWEST_IF_POSSIBLE, NULL },
 	{ "GET", "schemas/ids/#/versions", route_list_versions_of_schema, REGISTRY_NEWEST_IF_POSSIBLE, NULL },
+	{ "GET", "schemas/guids/#", route_get_schema_by_guid, REGISTRY_ANY_STATE, NULL },
 	{ "GET", "schemas/types", list_types, REGISTRY_ANY_STATE, NULL },
 	{ "GET", "schemas", route_list_schemas, REGISTRY_NEWEST_IF_POSSIBLE, NULL },
 	{ "GET", "subjects", route_list_subjects, REGISTRY_NEWEST_IF_POSSIBLE, NULL },
@@ -128,5 +129,5 @@ bool call_route(struct registry_call *call, const char *method, struct str path)
 	if (is_known)
 		return registry_call_fail(call, REGISTRY_WRONG_METHOD, "HTTP 405 Method Not Allowed");
 	return registry_call_fail(call, REGISTRY_NO_ROUTE,
-				  "HTTP 404 Not Found. This registry has no contexts, exporters, GUIDs, tags or keys.");
+				  "HTTP 404 Not Found. This registry has no contexts, exporters, tags or keys.");
 }

@@ -59,6 +59,59 @@ struct registry_schema *registry_find_content(const struct registry_state *state
 	return node ? SMAP_OF(node, struct registry_schema, by_content) : NULL;
 }
 
+bool registry_differ_only_in_text(const struct registry_content *a, const struct registry_content *b)
+{
+	if (strcmp(a->type, b->type) != 0)
+		return false;
+	if (!a->references || !b->references)
+		return a->references == b->references;
+	return json_equal(a->references, b->references);
+}
+
+static struct str key_of_guid(const struct uuid *guid)
+{
+	return (struct str){ (const char *)guid->b, sizeof guid->b };
+}
+
+struct registry_schema *registry_find_guid(const struct registry_state *state, const struct uuid *guid)
+{
+	struct smap_node *node = smap_find(&state->guids, key_of_guid(guid));
+
+	return node ? SMAP_OF(node, struct registry_schema, by_guid) : NULL;
+}
+
+/* Confluent's hash, since records that were copied from there carry it. Its form for extras is not known here. */
+struct uuid registry_guid_of(const struct registry_state *state, const struct registry_content *content)
+{
+	struct uuid guid, none = { 0 };
+	struct buf hashed;
+
+	if (content->extras || content->text.len == 0)
+		return none;
+	buf_init(&hashed, SIZE_MAX / 2);
+	buf_put_str(&hashed, content->text);
+	for (size_t i = 0; i < json_array_size(content->references); i++) {
+		const json_t *reference = json_array_get(content->references, i);
+
+		buf_put_str(&hashed, json_member_str(reference, "name"));
+		buf_put_str(&hashed, json_member_str(reference, "subject"));
+		buf_be32(&hashed, (uint32_t)json_integer_value(json_object_get(reference, "version")));
+	}
+	bool is_hashed = state->md5(hashed.p, hashed.len, guid.b);
+
+	buf_release(&hashed);
+	if (!is_hashed)
+		return none;
+	const struct registry_schema *holder = registry_find_guid(state, &guid);
+
+	/* The hash leaves the type out, and MD5 has collisions. A GUID must not name two schemas either. */
+	if (holder && !str_eq(holder->content.text, content->text))
+		return none;
+	if (holder && !registry_differ_only_in_text(&holder->content, content))
+		return none;
+	return guid;
+}
+
 static int32_t place_of_version(const struct registry_subject *subject, int32_t number)
 {
 	return lower_bound(i, subject->versions_n, subject->versions[i]->number < number);
@@ -182,6 +235,10 @@ static struct registry_schema *add_schema(struct registry_state *state, int32_t 
 	schema->by_content.key = own_key;
 	if (schema->is_in_contents)
 		smap_add(&state->contents, &schema->by_content, own_key);
+	schema->guid = registry_guid_of(state, content);
+	schema->is_in_guids = !uuid_is_zero(&schema->guid) && !registry_find_guid(state, &schema->guid);
+	if (schema->is_in_guids)
+		smap_add(&state->guids, &schema->by_guid, key_of_guid(&schema->guid));
 	link_references(state, schema);
 	state->bytes += sizeof *schema + key->len;
 	return schema;
@@ -201,6 +258,8 @@ static void remove_schema(struct registry_state *state, struct registry_schema *
 	smap_del(&state->ids, &schema->by_id);
 	if (schema->is_in_contents)
 		smap_del(&state->contents, &schema->by_content);
+	if (schema->is_in_guids)
+		smap_del(&state->guids, &schema->by_guid);
 	json_decref(schema->content.references);
 	json_decref(schema->content.extras);
 	mem_free(schema->references);
@@ -414,13 +473,15 @@ void registry_state_apply(struct registry_state *state, int64_t offset, struct b
 
 /* ---- life ---- */
 
-struct registry_state *registry_state_new(uint64_t seed)
+struct registry_state *registry_state_new(uint64_t seed, registry_md5_fn *md5)
 {
 	struct registry_state *state = mem_alloc(sizeof *state);
 
 	smap_init(&state->subjects, seed);
 	smap_init(&state->ids, seed);
 	smap_init(&state->contents, seed);
+	smap_init(&state->guids, seed);
+	state->md5 = md5;
 	state->ledger = REGISTRY_EMPTY_LEDGER;
 	return state;
 }
@@ -454,5 +515,6 @@ void registry_state_free(struct registry_state *state)
 	smap_release(&state->subjects);
 	smap_release(&state->ids);
 	smap_release(&state->contents);
+	smap_release(&state->guids);
 	mem_free(state);
 }

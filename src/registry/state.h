@@ -35,8 +35,10 @@ struct registry_layout {		/* what SCHEMA_PARSE makes of a stored text */
 };
 
 struct registry_schema {		/* it exists while a version has it */
-	struct smap_node by_id, by_content;
+	struct smap_node by_id, by_content, by_guid;
 	int32_t id;
+	struct uuid guid;		/* zero: it has none */
+	bool is_in_guids;
 	bool is_in_contents;		/* false: another id had the same content first */
 	struct registry_content content;
 	struct registry_reference *references;	/* in the order of content.references */
@@ -72,8 +74,12 @@ struct registry_subject {		/* it exists while it has versions, settings or refer
 	char name[];
 };
 
+/* False: this system does not allow MD5, and schemas have no GUIDs. */
+typedef bool registry_md5_fn(const void *data, size_t len, uint8_t ret[16]);
+
 struct registry_state {
-	struct smap subjects, ids, contents;
+	struct smap subjects, ids, contents, guids;
+	registry_md5_fn *md5;
 	struct registry_setting settings[REGISTRY_SETTING_KINDS];	/* the global ones */
 	struct registry_ledger ledger;
 	uint64_t bytes;			/* of memory for schemas and versions, roughly */
@@ -83,7 +89,7 @@ struct registry_state {
 };
 
 /* The seed is a secret, because clients choose the names. */
-struct registry_state *registry_state_new(uint64_t seed);
+struct registry_state *registry_state_new(uint64_t seed, registry_md5_fn *md5);
 void registry_state_free(struct registry_state *state);
 /* A null value is a tombstone. */
 void registry_state_apply(struct registry_state *state, int64_t offset, struct bytes key, struct bytes value);
@@ -93,10 +99,15 @@ struct registry_subject *registry_find_subject(const struct registry_state *stat
 struct registry_schema *registry_find_schema(const struct registry_state *state, int32_t id);
 struct registry_schema *registry_find_content(const struct registry_state *state,
 					      const struct registry_content *content);
+struct registry_schema *registry_find_guid(const struct registry_state *state, const struct uuid *guid);
 /* subject may be NULL. */
 struct registry_version *registry_find_version(const struct registry_subject *subject, int32_t number);
 struct registry_version *registry_find_latest(const struct registry_subject *subject);
 
+/* Whether they have the same type and references. */
+bool registry_differ_only_in_text(const struct registry_content *a, const struct registry_content *b);
+/* What a schema with this content has or would get; zero: none. Serializers can send it in place of the id. */
+struct uuid registry_guid_of(const struct registry_state *state, const struct registry_content *content);
 /* A new array in the form of content.references. NULL: `given` is not an array of references. */
 json_t *registry_copy_references(const json_t *given);
 /* Confluent writes a subject of another context as ":.CONTEXT:NAME". */

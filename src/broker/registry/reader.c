@@ -53,7 +53,7 @@ void registry_reader_reset(struct registry_process *p)
 	struct registry_reader *r = &p->reader;
 
 	registry_state_free(r->state);
-	r->state = registry_state_new(rng_next(&p->env->rng));
+	r->state = registry_state_new(rng_next(&p->env->rng), p->env->registry->md5);
 	r->generation++;
 	r->offset = -1;
 	r->last_epoch = -1;

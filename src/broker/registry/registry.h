@@ -32,6 +32,7 @@ struct registry_ports {
 	/* Two, so that a hard compatibility check does not delay the lookups that need a schema parsed. */
 	struct schema_lane *parser, *checker;
 	struct work_port *passwords;
+	registry_md5_fn *md5;
 };
 
 /* ---- serving ---- */

@@ -76,7 +76,9 @@ def test_the_acls_of_a_topic_cover_its_subjects(cluster, root):
     assert reader.error("POST", "/subjects/orders-value/versions", {"schema": record("a", "b?")}) == 40301
 
     assert outsider.get("/subjects?subjectPrefix=orders") == outsider.get("/schemas?subjectPrefix=orders") == []
-    for path in (f"/schemas/ids/{number}", f"/schemas/ids/{number}/subjects", "/subjects/orders-value/versions",
+    guid = reader.get("/subjects/orders-value/versions/1")["guid"]
+    for path in (f"/schemas/guids/{guid}",
+                 f"/schemas/ids/{number}", f"/schemas/ids/{number}/subjects", "/subjects/orders-value/versions",
                  "/subjects/orders-value/versions/1", "/subjects/orders-value/versions/9/schema",
                  "/subjects/absent-value/versions/1", "/config/orders-value"):
         assert outsider.error("GET", path) == 40301

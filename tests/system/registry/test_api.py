@@ -1,8 +1,10 @@
 """Confluent's REST API on one broker. The tests share it, and use subjects of their own."""
+import hashlib
 import json
 import os
 import signal
 import time
+import uuid
 from pathlib import Path
 
 import pytest
@@ -33,7 +35,9 @@ def test_a_schema_is_registered_and_found(registry):
     number = registry.register("first-value", schema)
     assert registry.register("first-value", json.dumps(json.loads(schema), indent=2)) == number
     assert registry.register("a/b é.proto", schema) == number
-    version = {"subject": "first-value", "version": 1, "id": number, "schema": schema}
+    guid = str(uuid.UUID(bytes=hashlib.md5(schema.encode()).digest()))
+    version = {"subject": "first-value", "version": 1, "id": number, "guid": guid, "schema": schema}
+    assert registry.get(f"/schemas/guids/{guid}") == {"schema": schema}
     assert registry.ok("POST", "/subjects/first-value", {"schema": schema}) == version
     assert registry.get("/subjects/first-value/versions/latest") == registry.get("/subjects/first-value/versions/1")
     assert registry.get("/subjects/first-value/versions/-1") == version
@@ -137,6 +141,9 @@ def test_a_referenced_version_stays(registry):
     assert registry.error("POST", "/subjects/person/versions", {"schema": person}) == 42201
     number = registry.register("person", person, references=[references[0] | {"version": -1}])
     assert registry.get(f"/schemas/ids/{number}")["references"] == references
+    stored = registry.get("/subjects/person/versions/1")
+    hashed = stored["schema"].encode() + b"Addressaddress\0\0\0\1"
+    assert uuid.UUID(stored["guid"]).bytes == hashlib.md5(hashed).digest()
     assert registry.get("/subjects/address/versions/1/referencedby") == [number]
     assert registry.error("DELETE", "/subjects/address") == 42206
     registry.ok("DELETE", "/subjects/person")
