@@ -213,6 +213,7 @@ static int add_acls(struct execution *x, struct batch b)
 	return status;
 }
 
+/* A broker refuses filters that would take it too long to match. NOLINTNEXTLINE(misc-no-recursion): halves them */
 static int remove_acls(struct execution *x, struct batch b)
 {
 	struct delete_acls_request q = { allocate(x, b.n, sizeof *q.filters), b.n };
@@ -222,6 +223,13 @@ static int remove_acls(struct execution *x, struct batch b)
 		q.filters[i] = acls_make_deletion(b.v[i].acl);
 	int status = admin_command_call(x->k, KC_ANY, KAFKA_DELETE_ACLS, &q, &r, "cannot remove ACLs");
 
+	if (status == CLI_OK && b.n > 1 && r.filter_results_n > 0 &&
+	    r.filter_results->error_code == KAFKA_POLICY_VIOLATION) {
+		status = remove_acls(x, (struct batch){ b.v, b.n / 2 });
+		if (status != CLI_OK || x->plan->errors.n > 0)
+			return status;
+		return remove_acls(x, (struct batch){ b.v + b.n / 2, b.n - b.n / 2 });
+	}
 	for (int32_t i = 0; status == CLI_OK && i < min(r.filter_results_n, b.n); i++) {
 		const struct delete_acls_response_delete_acls_filter_result *result = &r.filter_results[i];
 
@@ -408,9 +416,6 @@ static int32_t weigh(const struct execution *x, const struct change *change)
 		       (change->topic->partitions > 0 ? change->topic->partitions : UNKNOWN_PARTITIONS);
 	if (change->kind == CHANGE_DELETE_TOPIC)
 		return 1 + pool_find_named(live->topics, live->topics_n, change->name)->partitions;
-	/* A broker compares every filter with every ACL, and limits the product to 20 million. */
-	if (change->kind == CHANGE_REMOVE_ACL)
-		return 1 + (live->acls_n + x->plan->spec->acls_n) / BATCH_WEIGHT;
 	return change->kind == CHANGE_DELETE_SUBJECT ? 0 : 1;
 }
 

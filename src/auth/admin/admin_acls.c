@@ -3,6 +3,7 @@
 
 #include "auth/admin/admin.h"
 #include "base/minmax.h"
+#include "base/search.h"
 #include "wire/kafka_error.h"
 #include "wire/wire.h"
 
@@ -11,6 +12,7 @@
 #define INVALID_FILTER STR("The filter has an unknown resource type, pattern type, operation or permission type.")
 #define VALUE_MAX ((size_t)4 * AUTH_NAME_MAX)
 #define COMPARISONS_MAX 20000000	/* of filters with ACLs in one request: a fraction of a second */
+#define SEARCH_COMPARISONS 64		/* about those of the binary searches for one filter */
 
 typedef struct delete_acls_response_delete_acls_filter_result filter_result;
 
@@ -158,14 +160,63 @@ void admin_create_acls(struct admin *x, const struct create_acls_request *q, str
 		write_new_acls(x, valid, valid_n);
 }
 
+struct acl_range {
+	uint32_t first, end;
+};
+
+static int compare_resources(const struct acl *a, const struct acl *b)
+{
+	if (a->resource != b->resource)
+		return a->resource - b->resource;
+	return a->pattern != b->pattern ? a->pattern - b->pattern : str_cmp(a->name, b->name);
+}
+
+/* The ACLs that the filter may match. Those of one resource are adjacent, so a removal need not read all others. */
+static struct acl_range find_candidates(const struct auth_state *s, const struct acl *filter)
+{
+	if (filter->resource == ACL_ANY || filter->pattern <= ACL_MATCH || filter->name.len < 0)
+		return (struct acl_range){ 0, s->acls_n };
+	return (struct acl_range){
+		lower_bound(i, s->acls_n, compare_resources(&s->acls[i], filter) < 0),
+		lower_bound(i, s->acls_n, compare_resources(&s->acls[i], filter) <= 0),
+	};
+}
+
+static struct acl read_filter(const struct delete_acls_request_delete_acls_filter *f)
+{
+	return (struct acl){
+		.resource = f->resource_type_filter,
+		.pattern = f->pattern_type_filter,
+		.name = f->resource_name_filter,
+		.principal = f->principal_filter,
+		.host = f->host_filter,
+		.operation = f->operation,
+		.permission = f->permission_type,
+	};
+}
+
+static bool compares_too_much(const struct auth_state *s, const struct delete_acls_request *q)
+{
+	uint64_t comparisons = 0;
+
+	for (int32_t i = 0; i < q->filters_n && comparisons <= COMPARISONS_MAX; i++) {
+		const struct acl filter = read_filter(&q->filters[i]);
+		struct acl_range range = find_candidates(s, &filter);
+
+		comparisons += SEARCH_COMPARISONS + range.end - range.first;
+	}
+	return comparisons > COMPARISONS_MAX;
+}
+
 /* Marks the matches of one filter in `is_deleted`; *budget is how many more may be reported. */
 static void apply_filter(struct admin *x, const struct acl *filter, bool *is_deleted, uint32_t *budget,
 			 filter_result *r)
 {
 	const struct auth_state *s = x->state;
+	struct acl_range range = find_candidates(s, filter);
 	uint32_t n = 0;
 
-	for (uint32_t i = 0; i < s->acls_n; i++)
+	for (uint32_t i = range.first; i < range.end; i++)
 		n += admin_acl_matches(filter, &s->acls[i]);
 	if (n > *budget) {
 		r->error_code = KAFKA_POLICY_VIOLATION;
@@ -174,7 +225,7 @@ static void apply_filter(struct admin *x, const struct acl *filter, bool *is_del
 	}
 	*budget -= n;
 	r->matching_acls = admin_alloc(x, n, sizeof *r->matching_acls);
-	for (uint32_t i = 0; (uint32_t)r->matching_acls_n < n; i++) {
+	for (uint32_t i = range.first; (uint32_t)r->matching_acls_n < n; i++) {
 		const struct acl *acl = &s->acls[i];
 
 		if (!admin_acl_matches(filter, acl))
@@ -195,7 +246,7 @@ void admin_delete_acls(struct admin *x, const struct delete_acls_request *q, str
 
 	*r = (struct delete_acls_response){ .filter_results = admin_alloc(x, n, sizeof(filter_result)),
 					    .filter_results_n = (int32_t)n };
-	if (!x->acls || (uint64_t)n * x->state->acls_n > COMPARISONS_MAX) {
+	if (!x->acls || compares_too_much(x->state, q)) {
 		admin_fail(KAFKA_DELETE_ACLS, r, x->acls ? KAFKA_POLICY_VIOLATION : KAFKA_SECURITY_DISABLED,
 			   x->acls ? TOO_MANY : DISABLED);
 		return;
@@ -203,12 +254,7 @@ void admin_delete_acls(struct admin *x, const struct delete_acls_request *q, str
 	bool *is_deleted = admin_alloc(x, x->state->acls_n, sizeof *is_deleted);
 
 	for (uint32_t i = 0; i < n; i++) {
-		const struct delete_acls_request_delete_acls_filter *f = &q->filters[i];
-		const struct acl filter = {
-			.resource = f->resource_type_filter, .pattern = f->pattern_type_filter,
-			.name = f->resource_name_filter, .principal = f->principal_filter, .host = f->host_filter,
-			.operation = f->operation, .permission = f->permission_type,
-		};
+		const struct acl filter = read_filter(&q->filters[i]);
 
 		r->filter_results[i].error_message = STR_NULL;
 		if (is_valid_filter(&filter))

@@ -198,6 +198,20 @@ def test_applying_an_export_changes_nothing(shop):
         assert plan.endswith("No changes.\n") and "\x1b" not in plan
 
 
+def test_many_acls_are_removed_in_few_requests(shop):
+    """Comparing each of these filters with every ACL would exceed the broker's limit for one request."""
+    groups = [f"g{n}" for n in range(5000)]
+    shop.apply(json.dumps({"users": {"many": {"groups": groups}}}))
+    with shop.admin() as admin:
+        results = admin.call("DeleteAcls", 3, filters=[
+            {"resource_type_filter": 3, "resource_name_filter": group, "pattern_type_filter": 3,
+             "principal_filter": None, "host_filter": None, "operation": 1, "permission_type": 1}
+            for group in groups[500:]])["filter_results"]
+    assert [[acl["resource_name"] for acl in r["matching_acls"]] for r in results] == [[g] for g in groups[500:]]
+    shop.apply("users: {many: }")
+    assert "many" not in shop.export()["users"]
+
+
 def test_the_json_schema_has_the_readers_keys(shop):
     schema = json.loads((manual.TOP / "docs/reference/apply.schema.json").read_text())
     places = {"topic": "topics: {a: %s}", "user": "users: {a: %s}", "acl": "users: {a: {acls: [%s]}}",
