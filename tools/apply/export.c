@@ -54,6 +54,12 @@ static json_t *make_value(struct export *x, struct str value)
 	return json_string(make_name(x, value));
 }
 
+/* A schema registry creates its topic itself, and so do services such as MSK's __amazon_msk_canary. */
+static bool is_services_topic(struct str name)
+{
+	return str_is(name, "_schemas") || str_has_prefix(name, STR("__"));
+}
+
 static void add_topic(struct export *x, const struct live_topic *topic)
 {
 	json_t *entry = get_member(get_member(x->file, "topics", json_object), make_name(x, topic->name), json_object);
@@ -198,9 +204,24 @@ static void add_quota(struct export *x, const struct auth_quota *quota)
 		json_array_append_new(get_member(x->file, "quotas", json_array), entry);
 }
 
+/* A user's short lists read better above its further ACLs. */
+static void move_acls_to_end(json_t *users)
+{
+	const char *name;
+	json_t *user;
+
+	json_object_foreach(users, name, user) {
+		json_t *acls = json_incref(json_object_get(user, "acls"));
+
+		if (json_object_del(user, "acls") == 0)
+			json_object_set_new(user, "acls", acls);
+	}
+}
+
 static void add_access(struct export *x)
 {
 	add_acls(x);
+	move_acls_to_end(json_object_get(x->file, "users"));
 	for (int32_t i = 0; i < x->live.users_n; i++)
 		(void)get_user(x, x->live.users[i].name);
 	for (int32_t i = 0; i < x->live.quotas_n; i++)
@@ -283,7 +304,7 @@ static int collect(struct export *x, struct kc *k, unsigned sections)
 		return status;
 	live_read_reassignments(k, &x->live);
 	for (int32_t i = 0; i < x->live.topics_n; i++)
-		if (!str_has_prefix(x->live.topics[i].name, STR("__")))	/* such as __amazon_msk_canary */
+		if (!is_services_topic(x->live.topics[i].name))
 			add_topic(x, &x->live.topics[i]);
 	add_access(x);
 	/* Without that name, applying the file would remove what has it. */

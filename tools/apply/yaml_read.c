@@ -6,6 +6,7 @@
 #include "tools/apply/yaml_tree.h"
 
 #define BYTES_PER_WEIGHT 64
+#define NO_BREAK_SPACE "\xc2\xa0"	/* comes with text from a web page, and is no white space in YAML */
 #define QUOTE_STAR "a name that begins with * needs quotes, as '*'"
 
 struct open_node {
@@ -147,6 +148,8 @@ static const char *add_scalar(struct builder *b, const yaml_event_t *event)
 		return check_tag(event->data.scalar.tag);
 	if (memchr(text.p, 0, (size_t)text.len))
 		return "a value contains a zero byte";
+	if (is_plain && strstr(text.p, NO_BREAK_SPACE))
+		return "this line has a no-break space; replace it with an ordinary one";
 	if (is_plain && (text.len == 0 || str_is(text, "~") || str_is(text, "null")))
 		node->kind = TREE_NULL;
 	node->is_plain = is_plain;
@@ -213,7 +216,8 @@ static int32_t count_lines(struct str text, size_t offset)
 	return line;
 }
 
-static bool is_indented_with_tab(struct str text, int32_t line)
+/* The first character after the line's indentation, or 0. */
+static char find_first_character(struct str text, int32_t line)
 {
 	int32_t at = 0;
 
@@ -221,7 +225,7 @@ static bool is_indented_with_tab(struct str text, int32_t line)
 		line -= text.p[at] == '\n';
 	while (at < text.len && text.p[at] == ' ')
 		at++;
-	return at < text.len && text.p[at] == '\t';
+	return at < text.len ? text.p[at] : '\0';
 }
 
 static const char *explain_failure(struct builder *b, const yaml_parser_t *parser, struct str text)
@@ -233,10 +237,17 @@ static const char *explain_failure(struct builder *b, const yaml_parser_t *parse
 		return pool_printf(b->arena, "%s; save the file as UTF-8 text", problem);
 	}
 	b->line = (int32_t)parser->problem_mark.line + 1;
-	if (is_indented_with_tab(text, b->line))
+	if (find_first_character(text, b->line) == '\t')
 		return "this line is indented with a tab, and YAML allows only spaces";
+	if (find_first_character(text, b->line) == '`')
+		return "this line is a fence of Markdown; remove it";
 	if (parser->context && strstr(parser->context, "alias"))
 		return QUOTE_STAR;
+	const char *space = memmem(text.p, (size_t)text.len, NO_BREAK_SPACE, strlen(NO_BREAK_SPACE));
+
+	if (space)
+		problem = pool_printf(b->arena, "%s (line %d has a no-break space)", problem,
+				      count_lines(text, (size_t)(space - text.p)));
 	if (!parser->context)
 		return pool_printf(b->arena, "this is not valid YAML: %s", problem);
 	return pool_printf(b->arena, "this is not valid YAML: %s, %s that begins on line %zu", problem, parser->context,

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/strings.h"
 #include "tools/apply/yaml_tree.h"
+#include "tools/printable.h"
 
 #define FLOW_ITEMS_MAX 5		/* a longer list has a line for each item, which keeps diffs small */
 
@@ -17,6 +18,8 @@ static yaml_scalar_style_t choose_style(const char *text)
 
 	if (strchr(text, '\n'))
 		return YAML_LITERAL_SCALAR_STYLE;
+	if (strstr(text, "\xc2\xa0"))		/* the reader takes a no-break space only in quotes */
+		return YAML_DOUBLE_QUOTED_SCALAR_STYLE;
 	if (!isalpha((unsigned char)text[0]) && text[0] != '_')
 		return YAML_SINGLE_QUOTED_SCALAR_STYLE;
 	for (size_t i = 0; i < sizeof words / sizeof *words; i++)
@@ -104,6 +107,17 @@ static bool emit_document(yaml_emitter_t *emitter, json_t *value)
 	return yaml_emitter_emit(emitter, &event);
 }
 
+/* The emitter escapes control characters, but an override of the text direction only together with all letters. */
+static bool is_printable(json_t *value)
+{
+	char *text = json_dumps(value, JSON_COMPACT), *printable = printable_copy(text ? text : "");
+	bool is_same = text && strcmp(text, printable) == 0;
+
+	mem_free(printable);
+	free(text);
+	return is_same;
+}
+
 const char *yaml_tree_write(struct json_t *value, FILE *to)
 {
 	yaml_emitter_t emitter;
@@ -113,6 +127,7 @@ const char *yaml_tree_write(struct json_t *value, FILE *to)
 	must(is_initialized);
 	yaml_emitter_set_output_file(&emitter, to);
 	yaml_emitter_set_width(&emitter, -1);
+	yaml_emitter_set_unicode(&emitter, is_printable(value));
 	if (!emit_document(&emitter, value))
 		problem = emitter.problem ? emitter.problem : "a text is not UTF-8";
 	yaml_emitter_delete(&emitter);

@@ -13,7 +13,7 @@ import pytest
 
 from harness import declared, manual, secured
 from harness.authorization_table import USERS
-from harness.cluster import BUILD, wait_for
+from harness.cluster import BUILD, free_port, wait_for
 from harness.timing import scaled
 
 SCRAM_MODULE = "org.apache.kafka.common.security.scram.ScramLoginModule required"
@@ -24,7 +24,7 @@ users:
     acls: [{allow: All, cluster: true, topic: '*'}]
   reviewer:
     password: {env: CI}
-    acls: [{allow: [Describe, DescribeConfigs], cluster: true, topic: '*'}]
+    acls: [{allow: [Describe, DescribeConfigs], cluster: true, topic: '*'}, {allow: Read, topic: _schemas}]
   outsider:
     password: {env: CI}
 """
@@ -72,7 +72,8 @@ class Shop:
 
 @pytest.fixture(scope="module", name="shop")
 def shop_fixture():
-    for cluster in secured.serve(brokers=2, settings={"workers": 1}):
+    settings = {"workers": 1, "schema.registry.listeners": f"http://{{host}}:{free_port()}"}
+    for cluster in secured.serve(brokers=2, settings=settings):
         yield Shop(cluster)
 
 
@@ -180,7 +181,7 @@ def test_a_directory_is_one_plan(shop, tmp_path):
 
 def test_applying_an_export_changes_nothing(shop):
     names = ["007", "no", "null", "~", "a: b", "#", "*", "x*", "<<", "<default>", "é\U0001f600", "a,b", " a", "a\nb\n",
-             "\x1b[2J\u202e", "'\"\\"]
+             "a\u00a0b", "\x1b[2J\u202e", "'\"\\"]
     with shop.admin() as admin:
         admin.call("CreateAcls", 3, creations=[
             {"resource_type": 3, "resource_name": name, "resource_pattern_type": pattern, "host": host,
@@ -196,6 +197,57 @@ def test_applying_an_export_changes_nothing(shop):
     for form in "table", "json":
         plan = shop.apply(shop.run("export", "--output", form), "--dry-run", "--exit-code")
         assert plan.endswith("No changes.\n") and "\x1b" not in plan
+
+
+def record(name, *fields):
+    return json.dumps({"type": "record", "name": name, "fields": list(fields)})
+
+
+def test_subjects_follow_their_files(shop, tmp_path):
+    def apply(*options, **more):
+        return shop.run("apply", tmp_path / "kafka.yaml", *options, **more)
+
+    def versions():
+        return {name: json.loads(shop.run("schemas", "show", name, "--output", "json"))["version"]
+                for name in shop.export().get("subjects", {})}
+
+    total, note = {"name": "total", "type": "Money"}, {"name": "note", "type": "string"}
+    cents = {"name": "cents", "type": "long"}
+    (tmp_path / "money.avsc").write_text(record("Money", cents))
+    (tmp_path / "order.avsc").write_text(record("Order", total))
+    text = """
+subjects:
+  a-value: {file: order.avsc, compatibility: FULL, references: [{name: Money, subject: money}]}
+  money: {file: money.avsc}
+"""
+    (tmp_path / "kafka.yaml").write_text(text)
+    assert "+ subject a-value: schema order.avsc" in apply()
+    assert apply("--dry-run", "--exit-code") == "No changes.\n"
+    before = versions()
+    for schema, words in (record("Order", total, note), "is incompatible: .*note"), ("{", "cannot be registered"):
+        (tmp_path / "order.avsc").write_text(schema)
+        assert re.search(f"kafka.yaml:3: the schema of a-value {words}", apply(status=1))
+    (tmp_path / "kafka.yaml").write_text(text + "  new-value: {type: AVRO, schema: '{'}\ntopics: {with-schema: }")
+    (tmp_path / "order.avsc").write_text(record("Order", total))
+    assert "new-value" in apply("--dry-run", status=1)
+    assert versions() == before
+
+    (tmp_path / "kafka.yaml").write_text(text.replace("compatibility: FULL, ", ""))
+    (tmp_path / "money.avsc").write_text(record("Money", cents, note | {"default": ""}))
+    plan = apply("--dry-run", user="reviewer")
+    assert apply().startswith(plan)
+    assert "compatibility FULL -> the default" in plan and "a-value: schema version 1 -> order.avsc" in plan
+    assert versions() == {"a-value": 2, "money": 2}
+    exported = shop.run("export", "--only", "subjects")
+    assert shop.apply(exported, "--dry-run", "--exit-code") == "No changes.\n"
+    assert shop.apply(exported, "--dry-run", "--exit-code", user="reviewer") == "No changes.\n"
+
+    absent = "subjects: {a-value: {absent: true}, money: {absent: true}}"
+    assert "needs --allow-data-loss money" in shop.apply(absent, status=1)
+    shop.apply(absent, "--allow-data-loss", "*")
+    assert versions() == {}
+    shop.apply(exported)
+    assert set(versions()) == {"a-value", "money"}
 
 
 def test_many_acls_are_removed_in_few_requests(shop):
