@@ -369,6 +369,18 @@ static int read_settings(const struct cli *c, struct setting *v, int most)
 	return n;
 }
 
+/* A script that has raised its --partitions would otherwise succeed, and nobody would learn that nothing happened. */
+static void warn_of_other_count(struct kc *k, const char *topic, int32_t wanted)
+{
+	struct metadata_response m;
+
+	if (wanted < 0 || kc_metadata(k, topic, &m) != OK || m.topics_n != 1 || m.topics->error_code != 0)
+		return;
+	if (m.topics->partitions_n != wanted)
+		printable_line(stderr, "moldau: warning: %s has %d partitions, not %d; see \"moldau apply\"",
+			       topic, m.topics->partitions_n, wanted);
+}
+
 static int create(struct kc *k, const struct cli *c)
 {
 	struct create_topics_response r;
@@ -411,6 +423,8 @@ static int create(struct kc *k, const struct cli *c)
 		else
 			printf("{\"created\":\"%s\",\"partitions\":%d}\n", name, r.topics[i].num_partitions);
 	}
+	for (int i = 1; status == CLI_OK && cli_has(c, "if-not-exists") && i < c->n_args; i++)
+		warn_of_other_count(k, c->args[i], topics[i - 1].num_partitions);
 	return status;
 }
 

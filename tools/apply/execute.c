@@ -3,6 +3,7 @@
 
 #include "auth/state.h"
 #include "base/minmax.h"
+#include "base/strings.h"
 #include "base/text.h"
 #include "os/clock_os.h"
 #include "tools/admin/acls.h"
@@ -81,9 +82,15 @@ static struct create_topics_request_creatable_topic make_topic(struct execution 
 }
 
 /* The request of a run that was killed may arrive late. Reading back shows whether it has made the same change. */
-static int16_t forgive(const struct execution *x, int16_t code, int16_t if_done_already)
+static int16_t forgive(int16_t code, int16_t if_done_already)
 {
-	return !x->validates && code == if_done_already ? KAFKA_NONE : code;
+	return code == if_done_already ? KAFKA_NONE : code;
+}
+
+/* The code also stands for a count above a limit. */
+static int16_t forgive_same_count(int16_t code, struct str message)
+{
+	return str_has_prefix(message, STR("Topic already has")) ? forgive(code, KAFKA_INVALID_PARTITIONS) : code;
 }
 
 static int create_topics(struct execution *x, struct batch b)
@@ -98,7 +105,7 @@ static int create_topics(struct execution *x, struct batch b)
 
 	for (int32_t i = 0; status == CLI_OK && i < r.topics_n; i++)
 		take_topic_result(x, b, r.topics[i].name,
-				  forgive(x, r.topics[i].error_code, KAFKA_TOPIC_ALREADY_EXISTS),
+				  forgive(r.topics[i].error_code, KAFKA_TOPIC_ALREADY_EXISTS),
 				  r.topics[i].error_message);
 	return status;
 }
@@ -140,7 +147,7 @@ static int add_partitions(struct execution *x, struct batch b)
 
 	for (int32_t i = 0; status == CLI_OK && i < r.results_n; i++)
 		take_topic_result(x, b, r.results[i].name,
-				  forgive(x, r.results[i].error_code, KAFKA_INVALID_PARTITIONS),
+				  forgive_same_count(r.results[i].error_code, r.results[i].error_message),
 				  r.results[i].error_message);
 	return status;
 }
@@ -161,7 +168,8 @@ static int check_may_delete(struct execution *x, struct batch b)
 	int err = kc_query(x->k, KAFKA_METADATA, 9, &q, &r);
 
 	for (int32_t i = 0; err == OK && i < r.topics_n; i++)
-		if (lacks_operation(r.topics[i].topic_authorized_operations, ACL_DELETE))
+		if (r.topics[i].error_code == KAFKA_NONE &&
+		    lacks_operation(r.topics[i].topic_authorized_operations, ACL_DELETE))
 			take_topic_result(x, b, r.topics[i].name, KAFKA_TOPIC_AUTHORIZATION_FAILED,
 					  STR("this user lacks Delete on the topic"));
 	return err == OK ? CLI_OK : kc_fail(x->k, "cannot describe topics", err);
@@ -179,7 +187,7 @@ static int delete_topics(struct execution *x, struct batch b)
 
 	for (int32_t i = 0; err == OK && i < r.responses_n; i++)
 		take_topic_result(x, b, r.responses[i].name,
-				  forgive(x, r.responses[i].error_code, KAFKA_UNKNOWN_TOPIC_OR_PARTITION),
+				  forgive(r.responses[i].error_code, KAFKA_UNKNOWN_TOPIC_OR_PARTITION),
 				  r.responses[i].error_message);
 	return err == OK ? CLI_OK : kc_fail(x->k, "cannot delete topics", err);
 }
@@ -313,7 +321,7 @@ static int delete_user(struct execution *x, struct batch b)
 		status = admin_command_call(x->k, KC_ANY, KAFKA_ALTER_USER_SCRAM_CREDENTIALS, &q, &r,
 					    "cannot delete a user");
 		if (status == CLI_OK && r.results_n > 0)
-			take_result(x, b.v, forgive(x, r.results->error_code, KAFKA_RESOURCE_NOT_FOUND),
+			take_result(x, b.v, forgive(r.results->error_code, KAFKA_RESOURCE_NOT_FOUND),
 				    r.results->error_message);
 	}
 	return status;

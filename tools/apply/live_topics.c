@@ -8,6 +8,7 @@
 
 #define RESOURCE_BROKER 4
 #define SOURCE_TOPIC 1			/* DYNAMIC_TOPIC_CONFIG */
+#define DELETED (-1)			/* the partitions of a topic that has vanished between two requests */
 #define OPEN_SETTING "allow.everyone.if.no.acl.found"
 
 typedef struct describe_configs_request_describe_configs_resource asked_resource;
@@ -111,6 +112,8 @@ static int describe_some(struct kc *k, struct live *live, struct describe_config
 			return kc_fail(k, "cannot describe the topics' settings", E_BAD);
 		if (described->error_code == KAFKA_INVALID_REQUEST && asked->resources_n < i)
 			asked->resources[asked->resources_n++].resource_name = topic->name;
+		else if (described->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
+			topic->partitions = DELETED;
 		else if (described->error_code != KAFKA_NONE)
 			return kc_refused(topic->name.p, described->error_code, described->error_message);
 		else
@@ -118,6 +121,16 @@ static int describe_some(struct kc *k, struct live *live, struct describe_config
 	}
 	arena_reset(kc_arena(k));
 	return CLI_OK;
+}
+
+static void drop_deleted_topics(struct live *live)
+{
+	int32_t n = 0;
+
+	for (int32_t i = 0; i < live->topics_n; i++)
+		if (live->topics[i].partitions != DELETED)
+			live->topics[n++] = live->topics[i];
+	live->topics_n = n;
 }
 
 int live_read_topics(struct kc *k, const struct spec *spec, struct live *live)
@@ -132,6 +145,7 @@ int live_read_topics(struct kc *k, const struct spec *spec, struct live *live)
 		request.resources[i] = (asked_resource){ RESOURCE_TOPIC, live->topics[i].name, NULL, -1 };
 	while (status == CLI_OK && request.resources_n > 0)
 		status = describe_some(k, live, &request);
+	drop_deleted_topics(live);
 	return status;
 }
 

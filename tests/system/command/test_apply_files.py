@@ -145,6 +145,14 @@ def test_one_fault_stops_the_whole_plan(shop, part, words):
     assert shop.export() == before
 
 
+def test_a_script_is_told_of_a_partition_count_that_it_does_not_change(shop):
+    def create(count):
+        return shop.cluster.moldau("topics", "create", "scripted", "--partitions", count, "--if-not-exists").stderr
+
+    assert create("2") == create("2") == ""
+    assert "scripted has 2 partitions, not 3" in create("3")
+
+
 def test_a_reviewer_needs_neither_secrets_nor_the_permission_to_change(shop):
     text = ADMINISTRATORS + "  new: {password: {env: FIRST}, consume: a}\ntopics: {reviewed: }"
     plan = shop.apply(text, "--dry-run", user="reviewer", env={})
