@@ -13,7 +13,9 @@ import pytest
 
 from harness import declared, manual, secured
 from harness.authorization_table import USERS
-from harness.cluster import BUILD, free_port, wait_for
+from harness.cluster import BUILD, Cluster, free_port, wait_for
+from harness.control_plane import ControlPlane
+from harness.isolated import isolated
 from harness.timing import scaled
 
 SCRAM_MODULE = "org.apache.kafka.common.security.scram.ScramLoginModule required"
@@ -308,6 +310,39 @@ def test_the_manual(shop, tmp_path):
     assert run_job(scripts[0], "ci-plan").returncode == 0
     assert "+ user accounting: Allow Read on Topic refunds" in (tmp_path / "summary").read_text()
     assert "Applied." in run_job(scripts[1], "ci-apply", ACCOUNTING_PASSWORD="another").stdout
+
+
+def test_where_topics_without_acls_are_open():
+    cluster = Cluster("--set", f"authorizer.class.name={secured.AUTHORIZER}",
+                      "--set", "allow.everyone.if.no.acl.found=true")
+
+    def apply(text, *options):
+        return cluster.moldau("apply", "-", *options, stdin=text, check=False)
+
+    try:
+        cluster.start()
+        granted = apply("topics: {pii: }\nusers: {app: {consume: pii}}")
+        assert granted.returncode == 1 and "User:ANONYMOUS, which loses Alter on the topic pii" in granted.stdout
+        assert apply("users: {app: {consume: pii}}").returncode == 0
+        revoked = apply("users: {app: }")
+        assert revoked.returncode == 1 and "Topic pii loses its last ACL" in revoked.stdout
+        assert apply("users: {app: }", "--allow-open-access").returncode == 0
+    finally:
+        cluster.finish()
+
+
+@isolated
+def test_a_managed_cluster_with_an_access_key():
+    Path("kafka.yaml").write_text("topics: {orders: }\nusers: {app: {password: {env: SECRET}, produce: orders}}")
+    with ControlPlane() as plane:
+        def apply(secret, *options):
+            return plane.run(f"{BUILD}/moldau", "apply", "kafka.yaml", "--cluster", "shop", *options, SECRET=secret)
+
+        assert plane.clusters("create", "shop", "--zones", "a", "--auth", "scram,iam").returncode == 0
+        first = apply("one")
+        assert first.returncode == 0, first.stderr
+        assert apply("one").stdout == "No changes.\n"
+        assert apply("two", "--dry-run", "--exit-code").returncode == 4
 
 
 def kill_during(command, rng):
