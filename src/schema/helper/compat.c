@@ -4,6 +4,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/mem.h"
+#include "base/strings.h"
 #include "base/utf8.h"
 
 enum result { RESULT_UNKNOWN, RESULT_COMPATIBLE, RESULT_FAILED_SILENTLY, RESULT_REPORTED };
@@ -41,24 +43,22 @@ bool compat_step(struct compat *k)
 static void take_back_successes(struct compat *k, size_t kept)
 {
 	for (size_t n = json_array_size(k->successes); n > kept; n--) {
-		const json_t *key = json_array_get(k->successes, n - 1);
-
-		json_object_deln(k->results, json_string_value(key), json_string_length(key));
+		json_object_del(k->results, json_string_value(json_array_get(k->successes, n - 1)));
 		json_array_remove(k->successes, n - 1);
 	}
 }
 
-bool compat_compare_once(struct compat *k, const void *key, size_t key_len, bool (*compare)(void *pair), void *pair)
+static bool compare_by_name(struct compat *k, const char *name, bool (*compare)(void *pair), void *pair)
 {
-	json_int_t known = json_integer_value(json_object_getn(k->results, key, key_len));
+	json_int_t known = json_integer_value(json_object_get(k->results, name));
 	size_t earlier = json_array_size(k->successes);
 
 	if (known == RESULT_COMPATIBLE)
 		return true;
 	if (known == RESULT_REPORTED || (known == RESULT_FAILED_SILENTLY && k->attempts > 0) || !compat_step(k))
 		return false;
-	json_object_setn_new_nocheck(k->results, key, key_len, json_integer(RESULT_COMPATIBLE));
-	json_array_append_new(k->successes, json_stringn_nocheck(key, key_len));
+	json_object_set_new_nocheck(k->results, name, json_integer(RESULT_COMPATIBLE));
+	json_array_append_new(k->successes, json_string_nocheck(name));
 	k->depth++;
 	bool is_compatible = compare(pair) && known == RESULT_UNKNOWN;
 
@@ -68,7 +68,19 @@ bool compat_compare_once(struct compat *k, const void *key, size_t key_len, bool
 	/* Outside an attempt, the whole check has failed, and a wrong success can only hide a further message. */
 	if (k->attempts > 0)
 		take_back_successes(k, earlier);
-	json_object_setn_new_nocheck(k->results, key, key_len,
-				     json_integer(k->attempts > 0 ? RESULT_FAILED_SILENTLY : RESULT_REPORTED));
+	json_object_set_new_nocheck(k->results, name,
+				    json_integer(k->attempts > 0 ? RESULT_FAILED_SILENTLY : RESULT_REPORTED));
 	return false;
+}
+
+/* The key becomes text, because jansson 2.13 has no names with a NUL in them. */
+bool compat_compare_once(struct compat *k, const void *key, size_t key_len, bool (*compare)(void *pair), void *pair)
+{
+	char *name = mem_alloc(2 * key_len + 1);
+
+	hex_encode((struct bytes){ key, (int32_t)key_len }, name);
+	bool is_compatible = compare_by_name(k, name, compare, pair);
+
+	mem_free(name);
+	return is_compatible;
 }
