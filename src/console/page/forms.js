@@ -13,7 +13,12 @@ function bind(values, name) {
   const store = (event) => {
     values[name] = event.target.value;
   };
-  return { name, value: values[name], oninput: store, onchange: store };
+  // Removing a field that has the focus fires change, and a redraw must not begin within another.
+  const onchange = (event) => {
+    store(event);
+    event.redraw = event.target.tagName === 'SELECT';
+  };
+  return { name, value: values[name], oninput: store, onchange };
 }
 
 export const input = (values, name, attributes = {}) =>
