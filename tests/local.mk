@@ -6,6 +6,7 @@ include tests/lib/local.mk
 include tests/unit/local.mk
 include tests/unit/txn.mk
 include tests/unit/share.mk
+include tests/unit/registry.mk
 include tests/unit/storage.mk
 include tests/unit/fetcher.mk
 include tests/unit/tier_reads.mk

@@ -126,3 +126,11 @@ tests_fuzz_fuzz_kafka_tools_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
 tests_fuzz_fuzz_kafka_tools_LDADD = $(CONF_LIBS) $(BASE_LIBS)
 EXTRA_DIST += tests/fuzz/corpus/kafka_tools
 TESTS += tests/fuzz/fuzz_kafka_tools
+
+check_PROGRAMS += tests/fuzz/fuzz_registry
+tests_fuzz_fuzz_registry_SOURCES = %D%/fuzz_registry.c $(REGISTRY_BED) $(FUZZ_MAIN)
+tests_fuzz_fuzz_registry_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/registry"'
+tests_fuzz_fuzz_registry_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
+tests_fuzz_fuzz_registry_LDADD = $(REGISTRY_BED_LIBS)
+EXTRA_DIST += tests/fuzz/corpus/registry
+TESTS += tests/fuzz/fuzz_registry

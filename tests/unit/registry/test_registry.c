@@ -1,0 +1,226 @@
+/* test_registry.c - the registry's ids and state, by example and under random requests, compactions and recoveries. */
+#include <criterion/criterion.h>
+#include <stdio.h>
+
+#include "auth/json.h"
+#include "base/rng.h"
+#include "base/strings.h"
+#include "registry_bed.h"
+
+#define SEEDS 300
+#define STEPS 150
+
+/* ---- ids ---- */
+
+static const struct registry_ledger ledger = { .next_id = 8, .offset = 20, .history = "first" };
+static const struct registry_history history = { .name = "first", .seen_next_id = 8, .now_ms = INT64_C(1767225600000) };
+
+Test(registry, ids_continue_only_in_a_complete_log)
+{
+	struct registry_history changed[5] = { history, history, history, history, history };
+	struct registry_ledger foreign = ledger;
+
+	cr_assert_eq(registry_next_id(&ledger, &history), 8);
+	changed[0].offset_floor = 20;		/* of a recovery before the ledger */
+	cr_assert_eq(registry_next_id(&ledger, &changed[0]), 8);
+	changed[1].offset_floor = 21;
+	changed[2].name[0] = 'F';
+	changed[3].promotion = 7;
+	changed[4].seen_next_id = 9;
+	for (int i = 1; i < 5; i++)
+		cr_assert_geq(registry_next_id(&ledger, &changed[i]), 8 + REGISTRY_ID_MARGIN, "%d", i);
+	foreign.has_foreign_tail = true;
+	cr_assert_eq(registry_next_id(&foreign, &history), 8 + REGISTRY_ID_MARGIN);
+}
+
+Test(registry, an_empty_log_begins_at_one_unless_it_replaces_another)
+{
+	cr_assert_eq(registry_next_id(&REGISTRY_EMPTY_LEDGER, &(struct registry_history){ 0 }), 1);
+	cr_assert_gt(registry_next_id(&REGISTRY_EMPTY_LEDGER, &(struct registry_history){ .has_predecessor = true }),
+		     REGISTRY_ID_MARGIN);
+}
+
+Test(registry, a_clock_that_is_far_ahead_leaves_ids)
+{
+	struct registry_history late = { .has_predecessor = true, .now_ms = INT64_MAX, .offset_floor = INT64_MAX };
+
+	cr_assert_lt(registry_next_id(&ledger, &late), INT32_MAX - 1000 * REGISTRY_ID_MARGIN);
+}
+
+Test(registry, a_subject_belongs_to_the_topic_before_its_last_dash)
+{
+	cr_assert(str_is(registry_topic_of("orders-eu-value"), "orders-eu"));
+	cr_assert(str_is(registry_topic_of("orders-com.example.Order"), "orders"));
+	cr_assert(str_is(registry_topic_of("com.example.Order"), "com.example.Order"));
+	cr_assert(str_is(registry_topic_of("-value"), "-value"));
+	cr_assert(str_is(registry_topic_of(NULL), "_schemas"));
+}
+
+/* ---- random histories ---- */
+
+struct trial {
+	struct registry_bed bed, point;	/* of the second, only the records and the end */
+	struct rng rng;
+	uint64_t seed;
+	json_t *meanings;		/* by id: what a client was told that it names */
+	int registered, referring, deleted;
+};
+
+/* With the meaning of what it refers to, since a reference names a version and not an id. */
+static json_t *find_meaning(const struct registry_state *state, const struct registry_schema *schema)
+{
+	json_t *meaning = json_pack("[s]", schema->content.text.p);
+
+	for (size_t i = 0; i < json_array_size(schema->content.references); i++) {
+		const struct registry_version *target =
+			registry_find_version(schema->references[i].subject, schema->references[i].version);
+
+		cr_assert(target, "schema %d has lost a reference", schema->id);
+		json_array_append_new(meaning, find_meaning(state, target->schema));
+	}
+	return meaning;
+}
+
+/* REGISTRY-2 */
+static void check_meanings(struct trial *t)
+{
+	const struct registry_state *state = t->bed.view.state;
+	char id[16];
+
+	for (struct smap_node *node = smap_each(&state->ids, NULL); node; node = smap_each(&state->ids, node)) {
+		const struct registry_schema *schema = SMAP_OF(node, struct registry_schema, by_id);
+		json_t *meaning = find_meaning(state, schema);
+
+		(void)snprintf(id, sizeof id, "%d", schema->id);
+		cr_assert(!json_object_get(t->meanings, id) || json_equal(json_object_get(t->meanings, id), meaning),
+			  "seed %lu: id %s names a second schema", t->seed, id);
+		cr_assert_eq(registry_find_content(state, &schema->content), schema, "seed %lu", t->seed);
+		json_object_set_new(t->meanings, id, meaning);
+	}
+	cr_assert_eq(state->skipped_n, 0, "seed %lu", t->seed);
+}
+
+static int request(struct trial *t, const char *method, const char *target, const char *body)
+{
+	struct registry_call *call = bed_call(&t->bed, method, target, str_of(body));
+	int error = call->error;
+
+	cr_assert_lt(registry_call_status(call), 500, "seed %lu", t->seed);
+	registry_call_free(call);
+	return error;
+}
+
+static void register_randomly(struct trial *t, const char *subject)
+{
+	bool refers = rng_below(&t->rng, 3) == 0;
+	char target[64], references[96] = "", body[192];
+
+	if (refers)
+		(void)snprintf(references, sizeof references, "{\"name\":\"r\",\"subject\":\"s%u\",\"version\":%u}",
+			       rng_below(&t->rng, 4), 1 + rng_below(&t->rng, 2));
+	(void)snprintf(body, sizeof body, "{\"schema\":\"text%c%u\",\"references\":[%s]}",
+		       "__ !?"[rng_below(&t->rng, 5)], rng_below(&t->rng, 6), references);
+	(void)snprintf(target, sizeof target, "/subjects/%s/versions", subject);
+	if (request(t, "POST", target, body) != 0)
+		return;
+	int64_t end = t->bed.end;
+
+	cr_assert_eq(request(t, "POST", target, body), 0, "seed %lu", t->seed);
+	cr_assert_eq(t->bed.end, end, "seed %lu: a repeated registration has written", t->seed);
+	t->registered++;
+	t->referring += refers;
+}
+
+static void request_randomly(struct trial *t)
+{
+	static const char *const levels[] = { "{\"compatibility\":\"NONE\"}", "{\"compatibility\":\"FULL_TRANSITIVE\"}" };
+	const char *permanent = rng_below(&t->rng, 2) ? "?permanent=true" : "";
+	char subject[8], target[64];
+	uint32_t kind = rng_below(&t->rng, 10);
+
+	(void)snprintf(subject, sizeof subject, "s%u", rng_below(&t->rng, 4));
+	if (kind < 4) {
+		register_randomly(t, subject);
+	} else if (kind < 9) {
+		if (kind < 7)
+			(void)snprintf(target, sizeof target, "/subjects/%s/versions/%u%s", subject,
+				       1 + rng_below(&t->rng, 3), permanent);
+		else
+			(void)snprintf(target, sizeof target, "/subjects/%s%s", subject, permanent);
+		t->deleted += request(t, "DELETE", target, "") == 0 && permanent[0];
+	} else {
+		(void)snprintf(target, sizeof target, "/config/%s", rng_below(&t->rng, 2) ? subject : "");
+		(void)request(t, rng_below(&t->rng, 3) ? "PUT" : "DELETE", target, levels[rng_below(&t->rng, 2)]);
+	}
+}
+
+static void check_compaction(struct trial *t)
+{
+	char *before = bed_describe(&t->bed);
+
+	bed_compact(&t->bed, rng_below(&t->rng, 2));
+	bed_reload(&t->bed);
+	char *after = bed_describe(&t->bed);
+
+	cr_assert_str_eq(before, after, "seed %lu:\n%s\n%s", t->seed, before, after);
+	mem_free(before);
+	mem_free(after);
+}
+
+static void copy_log(const struct registry_bed *from, struct registry_bed *to)
+{
+	struct registry_history kept = to->view.history;
+
+	bed_release(to);
+	bed_init(to);
+	to->view.history = kept;
+	for (size_t i = 0; i < from->records_n; i++) {
+		to->end = from->records[i].offset;
+		bed_append(to, from->records[i].key, from->records[i].value);
+	}
+	to->end = from->end;
+}
+
+/* A take-back: the clock may stand still, the processes have forgotten all, and the floor is the former end. */
+static void restore(struct trial *t)
+{
+	struct registry_history *now = &t->bed.view.history;
+
+	now->offset_floor = t->bed.end;
+	now->has_predecessor = true;
+	now->now_ms += rng_below(&t->rng, 2) * 1000;
+	(void)snprintf(now->name, sizeof now->name, "%x", (uint32_t)rng_next(&t->rng));
+	copy_log(&t->point, &t->bed);
+	t->bed.end = now->offset_floor;
+}
+
+Test(registry, no_id_names_two_schemas_and_compaction_changes_nothing)
+{
+	uint64_t blocks = mem_live();
+	struct trial t = { 0 };
+
+	for (t.seed = 0; t.seed < SEEDS; t.seed++) {
+		rng_init(&t.rng, t.seed);
+		bed_init(&t.bed);
+		bed_init(&t.point);
+		t.meanings = json_object();
+		for (int step = 0; step < STEPS; step++) {
+			uint32_t event = rng_below(&t.rng, 50);
+
+			if (event < 3)
+				check_compaction(&t);
+			else if (event == 3)
+				copy_log(&t.bed, &t.point);
+			else if (event == 4)
+				restore(&t);
+			else
+				request_randomly(&t);
+			check_meanings(&t);
+		}
+		json_decref(t.meanings);
+		bed_release(&t.bed);
+		bed_release(&t.point);
+	}
+	cr_assert(t.registered > SEEDS && t.referring > SEEDS && t.deleted > SEEDS);
+	cr_assert_eq(mem_live(), blocks);
+}
