@@ -7,7 +7,9 @@
 #include "base/minmax.h"
 #include "base/search.h"
 #include "base/strings.h"
+#include "base/utf8.h"
 #include "base/vector.h"
+#include "schema/json_text.h"
 
 #define SETTING_BYTES 1024
 
@@ -319,17 +321,56 @@ struct record {
 	const json_t *key;
 	const json_t *value;		/* NULL: it is a tombstone */
 	const char *subject;		/* NULL: the key has none */
+	struct str text;		/* the value's schema, or null */
 };
 
+/* The string that is the object's member "schema", with its quotation marks. Empty if there is none. */
+static struct str find_text_token(struct str object)
+{
+	for (struct str mark = json_text_take_token(&object); str_is(mark, "{") || str_is(mark, ",");
+	     mark = json_text_take_token(&object)) {
+		struct str name = json_text_take_token(&object);
+
+		(void)json_text_take_token(&object);
+		struct str value = json_text_take_value(&object);
+
+		if (str_is(name, "\"schema\""))
+			return value.len >= 2 && value.p[0] == '"' && object.len > 0 ? value : STR("");
+	}
+	return STR("");
+}
+
+/* Most of a log is the texts of schemas, on which jansson would spend half of a start. So it gets only the rest. */
+static json_t *parse_value(struct str value, struct buf *scratch, struct str *ret_text)
+{
+	const struct str token = find_text_token(value);
+	struct buf rest;
+
+	*ret_text = STR_NULL;
+	if (token.len == 0)
+		return json_parse_object(value, NULL);
+	struct str text = json_text_unquote(token, scratch);
+
+	if (utf8_is_valid(text) && !memchr(text.p, 0, (size_t)text.len))
+		*ret_text = text;
+	buf_init(&rest, (size_t)value.len);
+	buf_put(&rest, value.p, (size_t)(token.p - value.p));
+	buf_u8(&rest, '0');
+	buf_put(&rest, token.p + token.len, (size_t)(value.p + value.len - (token.p + token.len)));
+	json_t *parsed = json_parse_object(str_of_bytes(bytes_of_buf(&rest)), NULL);
+
+	buf_release(&rest);
+	return parsed;
+}
+
 /* The caller releases the references and the extras, also if the result is false. */
-static bool read_content(const json_t *value, struct registry_content *ret)
+static bool read_content(const json_t *value, struct str text, struct registry_content *ret)
 {
 	static const char *const extras[] = { "metadata", "ruleSet" };
 	const json_t *references = json_object_get(value, "references");
 	struct str type = json_member_str(value, "schemaType");
 
-	*ret = (struct registry_content){ .type = type.len > 0 ? type.p : "AVRO",
-					  .text = json_member_str(value, "schema") };
+	*ret = (struct registry_content){ .type = type.len > 0 ? type.p : "AVRO", .text = text };
 	for (size_t i = 0; i < sizeof extras / sizeof *extras; i++) {
 		json_t *extra = json_object_get(value, extras[i]);
 
@@ -393,7 +434,7 @@ static bool apply_schema(struct registry_state *state, const struct record *r)
 	if (id < 0)
 		return false;
 	state->ledger.next_id = max(state->ledger.next_id, (int64_t)id + 1);
-	bool is_applied = read_content(r->value, &content) && put_version(state, r, number, id, &content);
+	bool is_applied = read_content(r->value, r->text, &content) && put_version(state, r, number, id, &content);
 
 	json_decref(content.references);
 	json_decref(content.extras);
@@ -459,16 +500,21 @@ void registry_state_apply(struct registry_state *state, int64_t offset, struct b
 {
 	if (registry_ledger_apply(&state->ledger, offset, key, value))
 		return;
+	struct str text = STR_NULL;
+	struct buf scratch;
+
+	buf_init(&scratch, SIZE_MAX / 2);
 	json_t *parsed_key = json_parse_object(str_of_bytes(key), NULL);
-	json_t *parsed_value = value.len >= 0 ? json_parse_object(str_of_bytes(value), NULL) : NULL;
+	json_t *parsed_value = value.len >= 0 ? parse_value(str_of_bytes(value), &scratch, &text) : NULL;
 	struct str subject = json_member_str(parsed_key, "subject");
-	const struct record record = { key, parsed_key, parsed_value, subject.len > 0 ? subject.p : NULL };
+	const struct record record = { key, parsed_key, parsed_value, subject.len > 0 ? subject.p : NULL, text };
 	bool is_readable = parsed_key && (parsed_value || value.len < 0);
 
 	if (!is_readable || !apply_record(state, &record))
 		state->skipped_n++;
 	json_decref(parsed_key);
 	json_decref(parsed_value);
+	buf_release(&scratch);
 }
 
 /* ---- life ---- */

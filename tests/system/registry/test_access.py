@@ -5,6 +5,7 @@ import pytest
 
 from harness import secured
 from harness.broker_registry import Registry, basic, listeners, record
+from harness.cluster import wait_for
 
 PASSWORD = "a:long password"
 
@@ -54,9 +55,25 @@ def test_a_certificate_and_a_token_log_in(cluster):
     allow(cluster, "billing", "Write", "bills")
     by_certificate = log_in(cluster, certificate=cluster.ca.issue("billing", "/OU=Services/CN=Billing"))
     by_token = log_in(cluster, f"Bearer {cluster.issuer.token('billing')}")
+    foreign = secured.Authority(cluster.dir, "foreign").issue("forged", "/OU=Services/CN=Billing")
+    with pytest.raises(OSError):  # noqa: PT011
+        log_in(cluster, certificate=foreign).get("/")
     for registry in by_certificate, by_token:
         assert registry.register("bills-value", record("bill")) > 0
         assert registry.error("POST", "/subjects/other-value/versions", {"schema": '"int"'}) == 40301
+
+
+def test_an_iam_token_is_judged_by_its_policy():
+    settings = listeners() | {"listener.name.iam.sasl.enabled.mechanisms": "AWS_MSK_IAM,OAUTHBEARER"}
+    for cluster in secured.serve(settings=settings):
+        topics = secured.CLUSTER_ARN.replace(":cluster/", ":topic/")
+        cluster.put_access_key("AKID", "secret", [(True, ["kafka-cluster:Connect"], [secured.CLUSTER_ARN]),
+                                                  (True, ["kafka-cluster:WriteData"], [f"{topics}/mine"])])
+        registry = log_in(cluster, f"Bearer {secured.iam_token('AKID', 'secret')}")
+        wait_for("the key", lambda registry=registry: registry.call("GET", "/")[0] == 200)
+        assert registry.register("mine-value", '"int"') == 1
+        assert registry.error("POST", "/subjects/other-value/versions", {"schema": '"int"'}) == 40301
+        assert log_in(cluster, f"Bearer {secured.iam_token('AKID', 'wrong')}").error("GET", "/") == 401
 
 
 def test_the_acls_of_a_topic_cover_its_subjects(cluster, root):

@@ -5,6 +5,7 @@ import os
 import signal
 import time
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -214,21 +215,39 @@ def test_a_single_broker_needs_no_way_to_its_advertised_address():
         mapped.kill_all()
 
 
+def find_helpers(broker):
+    """The children of the role's launchers: the parser, and then the checker."""
+    pids = [pid for pid, command in children(broker.process.pid).items() if "--role registry" in command]
+    for _ in range(2):
+        pids = [int(child) for pid in pids for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
+    return pids
+
+
+def test_a_check_that_does_not_end_delays_no_other_request(cluster, registry):
+    for fields in ("a",), ("a", "b?"):
+        number = registry.register("hard", record(*fields, name="Hard"))
+    _, checker = find_helpers(cluster.brokers[1])
+    with ThreadPoolExecutor() as pool:
+        os.kill(checker, signal.SIGSTOP)
+        try:
+            waiting = pool.submit(registry.register, "hard", record("a", "c?", name="Hard"))
+            time.sleep(0.2)
+            assert registry.register("hard", " " + record("a", "b?", name="Hard")) == number
+            assert registry.register("easy", record("a", name="Easy")) == number + 1
+            assert not waiting.done()
+        finally:
+            os.kill(checker, signal.SIGCONT)
+        assert waiting.result() == number + 2
+
+
 def test_its_processes_are_replaced(cluster, registry):
     broker = cluster.brokers[1]
     number = registry.register("replaced", record("a", name="Replaced"))
-
-    def find_helpers():
-        """The children of the role's launchers."""
-        pids = [pid for pid, command in children(broker.process.pid).items() if "--role registry" in command]
-        for _ in range(2):
-            pids = [int(child) for pid in pids for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
-        return pids
-    assert find_helpers()
-    for helper in find_helpers():
+    assert find_helpers(broker)
+    for helper in find_helpers(broker):
         os.kill(helper, signal.SIGKILL)
     assert registry.register("replaced", record("a", "b?", name="Replaced")) == number + 1
-    helpers = find_helpers()
+    helpers = find_helpers(broker)
     broker.kill_role("registry")
     assert registry.register("replaced", record("a", "c?", name="Replaced")) == number + 2
     wait_for("its helpers end with it", lambda: all(map(has_exited, helpers)))

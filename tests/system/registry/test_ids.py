@@ -2,6 +2,7 @@
 import json
 
 from harness.broker_registry import (
+    Crowd,
     Registry,
     check_ids,
     check_none_lost,
@@ -12,6 +13,7 @@ from harness.broker_registry import (
 )
 from harness.cluster import wait_for
 from harness.health import lose_only_copy, wait_for_problem, wait_until_gone
+from harness.kafka_schema import Connection
 from harness.logins import librdkafka
 from harness.mirror.mirrors import Mirror, list_offset, source_config
 from harness.records import read_messages
@@ -28,11 +30,58 @@ def register_some(cluster, prefix):
             for schema in (record(f"{prefix}{i}?") for i in range(3))]
 
 
+def register_some_eventually(cluster, prefix):
+    """While a broker fails, a request may time out."""
+    wait_for("a registration", lambda: Registry(cluster.serving()[0]).call(
+        "POST", f"/subjects/{prefix}-value/versions", {"schema": record(f"{prefix}0?")})[0] == 200, 90)
+    return register_some(cluster, prefix)
+
+
 def test_twenty_clients_lose_nothing_while_brokers_are_killed(replicated):
     cluster = replicated(settings=listeners())
     acknowledged = register_while_killing(cluster, "s")
     check_none_lost(cluster, acknowledged)
     assert max(number for _, _, number in acknowledged) < MARGIN
+
+
+def test_a_frozen_leader_gives_out_no_id_when_it_wakes_up(replicated):
+    cluster = replicated(settings=listeners())
+    register_some(cluster, "first")
+    leader = cluster.leader("_schemas")
+    crowd = Crowd(cluster, "s")
+    try:
+        crowd.wait_for_progress()
+        leader.freeze()
+        meanwhile = register_some_eventually(cluster, "meanwhile")
+        leader.thaw()
+        crowd.wait_for_progress()
+    finally:
+        acknowledged = crowd.finish()
+    check_none_lost(cluster, acknowledged + meanwhile)
+
+
+def test_an_unclean_election_is_noticed(replicated):
+    cluster = replicated(plaintext=True, settings=listeners("http") | {
+        "offsets.topic.replication.factor": 2, "min.insync.replicas": 1})
+    kept = register_some(cluster, "kept")
+    leader = cluster.leader("_schemas")
+    follower, = (cluster.brokers[i] for i in cluster.partitions("_schemas")[0]["replicas"] if i != leader.id)
+    witness = Registry(cluster.brokers[6 - leader.id - follower.id])
+    follower.kill()
+    lost = register_some_eventually(cluster, "lost")
+    assert witness.get("/subjects") == ["kept-value", "lost-value"]
+    leader.kill()
+    follower.start()
+
+    def elect():
+        with Connection(follower.address) as connection:
+            connection.call("ElectLeaders", 2, election_type=1, timeout_ms=5000,
+                            topic_partitions=[{"topic": "_schemas", "partitions": [0]}])
+        return cluster.partitions("_schemas")[0]["leader"] == follower.id
+    wait_for("the unclean election", elect, 60)
+    number = witness.register("new", '"int"')
+    assert number > lost[-1][2] and witness.get("/subjects") == ["kept-value", "new"]
+    assert Registry(follower).get(f"/schemas/ids/{kept[0][2]}")["schema"] == kept[0][1]
 
 
 def test_a_change_through_one_broker_is_seen_at_once_through_the_others(replicated):

@@ -5,6 +5,7 @@
 #include "auth/json.h"
 #include "base/rng.h"
 #include "base/strings.h"
+#include "base/text.h"
 #include "registry_bed.h"
 
 #define SEEDS 300
@@ -54,6 +55,34 @@ Test(registry, a_subject_belongs_to_the_topic_before_its_last_dash)
 	cr_assert(str_is(registry_topic_of("com.example.Order"), "com.example.Order"));
 	cr_assert(str_is(registry_topic_of("-value"), "-value"));
 	cr_assert(str_is(registry_topic_of(NULL), "_schemas"));
+}
+
+Test(registry, the_text_in_a_record_is_what_jansson_reads)
+{
+	static const char *const pieces[] = { "a", "\"", "\\", "\n", "\x01", "/", "é", "\xf0\x9f\x98\x80", "}", "\\u0041" };
+	const struct str key = STR("{\"keytype\":\"SCHEMA\",\"subject\":\"s\",\"version\":1}");
+	struct registry_bed bed;
+	struct rng rng;
+
+	bed_init(&bed);
+	for (uint64_t seed = 0; seed < 10 * SEEDS; seed++) {
+		char room[128];
+		struct text text = text_open(room, sizeof room);
+		struct buf value;
+
+		rng_init(&rng, seed);
+		for (uint32_t n = rng_below(&rng, 12); n > 0; n--)
+			text_add(&text, pieces[rng_below(&rng, sizeof pieces / sizeof *pieces)]);
+		json_t *object = json_pack("{s{ss} ss si}", "other", "schema", "inner", "schema", room, "id", 1);
+
+		buf_init(&value, 1024);
+		json_put(&value, object, (seed & 1 ? JSON_ENSURE_ASCII | JSON_ESCAPE_SLASH : 0) | JSON_INDENT(seed % 3));
+		bed_append(&bed, bytes_of_str(key), bytes_of_buf(&value));
+		cr_assert_str_eq(registry_find_schema(bed.view.state, 1)->content.text.p, room, "seed %lu", seed);
+		buf_release(&value);
+		json_decref(object);
+	}
+	bed_release(&bed);
 }
 
 /* ---- random histories ---- */
