@@ -86,7 +86,7 @@ tests_fuzz_fuzz_copier_LDADD = src/sim/libsim.a $(tests_fuzz_fuzz_mirror_LDADD)
 TESTS += tests/fuzz/fuzz_copier
 
 check_PROGRAMS += tests/fuzz/fuzz_schema
-tests_fuzz_fuzz_schema_SOURCES = %D%/fuzz_schema.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_schema_SOURCES = %D%/schema/fuzz_schema.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_schema_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/schema"'
 tests_fuzz_fuzz_schema_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
 tests_fuzz_fuzz_schema_LDADD = $(DECODER_LIBS) $(FORMATS_LIBS)
@@ -94,7 +94,7 @@ EXTRA_DIST += tests/fuzz/corpus/schema
 TESTS += tests/fuzz/fuzz_schema
 
 check_PROGRAMS += tests/fuzz/fuzz_schema_rules
-tests_fuzz_fuzz_schema_rules_SOURCES = %D%/fuzz_schema_rules.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_schema_rules_SOURCES = %D%/schema/fuzz_schema_rules.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_schema_rules_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/schema_rules"'
 tests_fuzz_fuzz_schema_rules_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
 tests_fuzz_fuzz_schema_rules_LDADD = $(FORMATS_LIBS)
@@ -103,7 +103,7 @@ TESTS += tests/fuzz/fuzz_schema_rules
 
 FILTER_TEST_LIBS = $(SCHEMA_LIBS) $(OS_LIBS) src/ipc/libipc.a src/wire/libwire.a $(AUTH_LIBS) $(BASE_LIBS) $(JANSSON_LIBS)
 check_PROGRAMS += tests/fuzz/fuzz_filter
-tests_fuzz_fuzz_filter_SOURCES = %D%/fuzz_filter.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_filter_SOURCES = %D%/schema/fuzz_filter.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_filter_CPPFLAGS = $(AM_CPPFLAGS) -DCORPUS='"tests/fuzz/corpus/filter"'
 tests_fuzz_fuzz_filter_LDFLAGS = $(AM_LDFLAGS) $(LINK_FUZZ)
 tests_fuzz_fuzz_filter_LDADD = $(FILTER_TEST_LIBS)
