@@ -32,7 +32,7 @@ static const struct change **sort_for_reading(const struct plan *plan)
 static int compare_diagnostics(const void *a, const void *b)
 {
 	const struct diagnostic *x = a, *y = b;
-	int order = str_cmp(str_of(x->place.file), str_of(y->place.file));
+	int order = strcmp(x->place.file ? x->place.file : "", y->place.file ? y->place.file : "");
 
 	if (order == 0)
 		order = x->place.line - y->place.line;

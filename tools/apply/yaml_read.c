@@ -164,6 +164,7 @@ static const char *add_alias(struct builder *b, const char *anchor)
 
 	if (!index)
 		return "this alias has no anchor above it; " QUOTE_STAR;
+	must(json_integer_value(index) < b->anchored_n && b->anchored);
 	return add_node(b, b->anchored[json_integer_value(index)].value, NULL, b->line);
 }
 

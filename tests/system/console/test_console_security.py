@@ -161,3 +161,25 @@ def test_a_topic_is_kept_only_under_a_name_that_the_key_may_create():
 
         assert [keep_as(""), keep_as("shop-kept"), keep_as("public-orders")] == [200, 200, 403]
         assert "kafka-cluster:CreateTopic" in page.body["failure"]
+
+
+@isolated
+def test_the_console_checks_acls_users_and_quotas_as_the_command_does():
+    with ControlPlane() as plane:
+        assert plane.clusters("create", "shop", "--zones", "a", "--auth", "scram").returncode == 0
+        key = plane.create_key("shop", [{"Effect": "Allow", "Action": "*", "Resource": "*"}])
+        page = Page()
+        assert page.sign_in(accessKeyId=key["accessKeyId"], secretAccessKey=key["secretAccessKey"]) == 200
+        deny = {"resource_type": 2, "resource_name": "pii-*", "resource_pattern_type": 3, "principal": "User:bob",
+                "host": "*", "operation": 3, "permission_type": 2}
+        quota = {"entity": [{"entity_type": "user", "entity_name": "User:bob"}],
+                 "ops": [{"key": "producer_byte_rate", "value": 1}]}
+        for call, request in (("CreateAcls", {"creations": [deny | {"principal": "User:bob "}]}),
+                              ("AlterUserScramCredentials", {"upsertions": [{"name": "bob "}]}),
+                              ("AlterClientQuotas", {"entries": [quota]})):
+            assert page.kafka(call, request, "shop") == 400 and "never match" in page.body["failure"], page.body
+        assert page.kafka("CreateAcls", {"creations": [deny]}, "shop") == 200
+        every = dict.fromkeys(("resource_type_filter", "pattern_type_filter", "operation", "permission_type"), 1)
+        every |= dict.fromkeys(("resource_name_filter", "principal_filter", "host_filter"))
+        assert page.kafka("DescribeAcls", every, "shop") == 200
+        assert [(r["resource_name"], r["pattern_type"]) for r in page.body["resources"]] == [("pii-", 4)]

@@ -1,4 +1,4 @@
-"""Random files for `moldau apply`, a model of what they leave in a cluster, and the same as Kafka's protocol shows it."""
+"""Random files for `moldau apply`, a model of what they leave in a cluster, and what the cluster really has."""
 import dataclasses
 import random
 from typing import Any
