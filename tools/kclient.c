@@ -458,7 +458,8 @@ struct kc *kc_open_for_access(const struct cli *c)
 
 /*
  * A broker that is starting accepts connections a moment before it is registered, and cannot create a topic until then.
- * Returns E_AGAIN during that time. Any other failure of the query is left for the command's own request to report.
+ * It holds Metadata for some seconds meanwhile, and then lists no broker, which is E_AGAIN here. Any other failure of
+ * the query is left for the command's own request to report.
  */
 static int reach_running_broker(struct kc *k)
 {

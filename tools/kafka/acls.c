@@ -169,9 +169,9 @@ static int8_t read_pattern_type(const struct cli *c)
 {
 	const char *text = cli_value(c, "resource-pattern-type", "literal");
 
-	for (int8_t type = cli_has(c, "add") ? ACL_LITERAL : ACL_ANY; type <= ACL_PREFIXED; type++)
+	for (int type = cli_has(c, "add") ? ACL_LITERAL : ACL_ANY; type <= ACL_PREFIXED; type++)
 		if (str_is_nocase(str_of(text), pattern_names[type]))
-			return type;
+			return (int8_t)type;
 	arguments_refuse(c, "--resource-pattern-type must be literal or prefixed, or to list or remove also any or "
 			    "match, not \"%s\"",
 			 text);
@@ -184,10 +184,10 @@ static struct acl_list read_resources(const struct cli *c)
 	struct acl_list list = { 0 };
 	const char *name;
 
-	for (int8_t resource = ACL_TOPIC; resource <= ACL_USER; resource++)
+	for (int resource = ACL_TOPIC; resource <= ACL_USER; resource++)
 		for (int i = 0; resource != ACL_CLUSTER && (name = cli_values(c, kinds[resource].option, i)); i++)
 			vector_push(list.v, list.n, list.capacity,
-				    (struct acl){ resource, pattern, .name = conf_trim(str_of(name)) });
+				    (struct acl){ (int8_t)resource, pattern, .name = conf_trim(str_of(name)) });
 	if (cli_has(c, "idempotent") || (cli_has(c, "cluster") && pattern == ACL_LITERAL))
 		vector_push(list.v, list.n, list.capacity,
 			    (struct acl){ ACL_CLUSTER, ACL_LITERAL, .name = STR(ACL_CLUSTER_NAME) });

@@ -246,6 +246,13 @@ static int add_line(struct producer *p, const char *line, size_t len, bool termi
 	p->lines++;
 	if (terminated && len > skip && line[len - 1] == '\r')
 		len--;
+	for (const char *cr; p->plan && (cr = memchr(line + skip, '\r', len - skip)) != NULL; p->lines++) {
+		int st = add(p, line + skip, (size_t)(cr - line) - skip);
+
+		if (st != CLI_OK)
+			return st;
+		skip = (size_t)(cr - line) + 1;
+	}
 	return terminated || len > skip ? add(p, line + skip, len - skip) : CLI_OK;
 }
 

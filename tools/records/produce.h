@@ -16,7 +16,10 @@ struct produce_plan {
 	void *ctx;
 };
 
-/* Sends the lines of the standard input, and returns the exit status. After a signal, it ends the process by that. */
+/*
+ * Sends the lines of the standard input, and returns the exit status. As in Java, a lone CR ends a line too. After a
+ * signal, it ends the process by that signal.
+ */
 int produce_lines(struct kc *k, const struct produce_plan *plan);
 
 #endif

@@ -44,7 +44,8 @@ def test_topics(tool):
 
 
 def test_records_keep_their_keys_headers_and_nulls(cluster, tool):
-    flags = "--property parse.key=true --property key.separator=: --property parse.headers=true --property null.marker=-"
+    flags = "--property parse.key=true --property key.separator=: --property parse.headers=true"
+    flags += " --property null.marker=-"
     produced = run_tool(f"kafka-console-producer --broker-list PLAINTEXT://{cluster.bootstrap} --topic made {flags}",
                         None, "a:1,b:-\tk:v:w\r\n-\t-:-\n")
     assert (produced.returncode, produced.stdout, produced.stderr) == (0, "", "")
@@ -63,7 +64,7 @@ def test_a_refused_record_fails_the_producer(tool):
 
 
 def test_a_group_commits_only_what_was_printed(tool):
-    tool("kafka-console-producer --topic steps", "1\n2\n3\n")
+    tool("kafka-console-producer --topic steps", "1\r2\r\n3\r")
     read = "kafka-console-consumer --topic steps --group steps --from-beginning --max-messages 1"
     assert tool(read + " --consumer-property enable.auto.commit=false").stdout == "1\n"
     assert tool(read).stdout == "1\n"
@@ -117,7 +118,7 @@ def test_the_offsets_topic_is_never_deleted(tool):
 
 def test_configs_and_quotas(tool):
     tool("kafka-topics --create --topic tuned")
-    altered = tool("kafka-configs --alter --topic tuned --add-config 'cleanup.policy=[compact,delete],retention.ms=9000'")
+    altered = tool("kafka-configs --alter --topic tuned --add-config cleanup.policy=[compact,delete],retention.ms=9000")
     assert altered.stdout == "Completed updating config for topic tuned.\n"
     lines = tool("kafka-configs --describe --entity-type topics --entity-name tuned").stdout.splitlines()
     assert [line.split()[0] for line in lines[1:]] == ["cleanup.policy=compact,delete", "retention.ms=9000"]
