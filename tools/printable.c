@@ -67,7 +67,8 @@ char *printable_copy(const char *text)
 	return copy;
 }
 
-static void __attribute__((format(printf, 3, 0))) print_safely(FILE *to, const char *end, const char *format, va_list args)
+static void __attribute__((format(printf, 3, 0)))
+print_safely(FILE *to, const char *end, const char *format, va_list args)
 {
 	va_list again;
 

@@ -67,7 +67,8 @@ static const struct resource_kind {
 			0, BIT(ACL_READ) },
 	[ACL_CLUSTER] = { "cluster", "CLUSTER",
 			  BIT(ACL_CREATE) | BIT(ACL_CLUSTER_ACTION) | BIT(ACL_DESCRIBE_CONFIGS) |
-				  BIT(ACL_ALTER_CONFIGS) | BIT(ACL_IDEMPOTENT_WRITE) | BIT(ACL_ALTER) | BIT(ACL_DESCRIBE),
+				  BIT(ACL_ALTER_CONFIGS) | BIT(ACL_IDEMPOTENT_WRITE) | BIT(ACL_ALTER) |
+				  BIT(ACL_DESCRIBE),
 			  0, 0 },
 	[ACL_TRANSACTIONAL_ID] = { "transactional-id", "TRANSACTIONAL_ID",
 				   BIT(ACL_DESCRIBE) | BIT(ACL_WRITE) | BIT(ACL_TWO_PHASE_COMMIT),
@@ -192,7 +193,8 @@ static struct acl_list read_resources(const struct cli *c)
 		vector_push(list.v, list.n, list.capacity,
 			    (struct acl){ ACL_CLUSTER, ACL_LITERAL, .name = STR(ACL_CLUSTER_NAME) });
 	if (cli_has(c, "cluster") && pattern != ACL_LITERAL)
-		printable_line(stderr, "%s: as in Kafka, --cluster counts only with the pattern type literal", c->program);
+		printable_line(stderr, "%s: as in Kafka, --cluster counts only with the pattern type literal",
+			       c->program);
 	sort_without_duplicates(&list);
 	return list;
 }
@@ -392,7 +394,8 @@ static int confirm_removal(const struct acl *resource, const struct acl_list *en
 	}
 	(void)fflush(stdout);
 	if (!fgets(answer, sizeof answer, stdin)) {
-		cli_error("no ACL of this resource was removed, since there was no answer", NULL, "In a script, give --force.");
+		cli_error("no ACL of this resource was removed, since there was no answer", NULL,
+			  "In a script, give --force.");
 		return CLI_FAILED;
 	}
 	answer[strcspn(answer, "\r\n")] = '\0';
@@ -423,10 +426,12 @@ static int remove_entries(struct kc *k, const struct cli *c, const struct acl *r
 			return fail(result->error_code, result->error_message);
 		for (int32_t j = 0; j < result->matching_acls_n; j++, removed++)
 			if (result->matching_acls[j].error_code != KAFKA_NONE)
-				return fail(result->matching_acls[j].error_code, result->matching_acls[j].error_message);
+				return fail(result->matching_acls[j].error_code,
+					    result->matching_acls[j].error_message);
 	}
 	if (status == CLI_OK && removed == 0)
-		printable_line(stderr, "Warning: no ACL of %.*s matches, so none was removed", TEXT_STR(resource->name));
+		printable_line(stderr, "Warning: no ACL of %.*s matches, so none was removed",
+			       TEXT_STR(resource->name));
 	return status;
 }
 
@@ -448,7 +453,10 @@ static int change_acls(struct kc *k, const struct cli *c, const struct acl_list 
 			continue;
 		struct acl_list entries = read_entries(c, *resource);
 
-		status = cli_has(c, "add") ? add_entries(k, resource, &entries) : remove_entries(k, c, resource, &entries);
+		if (cli_has(c, "add"))
+			status = add_entries(k, resource, &entries);
+		else
+			status = remove_entries(k, c, resource, &entries);
 		mem_free(entries.v);
 	}
 	return status == CLI_OK ? propagation_wait(&propagation) : status;

@@ -88,7 +88,7 @@ static void __attribute__((noreturn)) refuse_option(const struct cli *c, const c
 	for (size_t i = 0; i < sizeof direct_options / sizeof *direct_options; i++)
 		if (str_is(name, direct_options[i]))
 			arguments_refuse(c, "%.*s is not supported, because this tool connects only to brokers. Use "
-					    "--bootstrap-server HOST:PORT with a broker's address instead, such as kafka:9092.",
+					    "--bootstrap-server HOST:PORT instead, such as kafka:9092.",
 					 len, word);
 	arguments_refuse(c, "%.*s is not a recognized option", len, word);
 }

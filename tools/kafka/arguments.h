@@ -38,7 +38,7 @@ void arguments_exclude(const struct cli *c, const char *option, const char *list
 /* If `option` is given, one of the list must be. */
 void arguments_depend(const struct cli *c, const char *option, const char *list);
 
-/* Adds the properties of the file that one option names, and then the NAME=VALUE pairs of another, which may be NULL. */
+/* Adds the properties of the file that one option names, then the NAME=VALUE pairs of another, which may be NULL. */
 void arguments_read_properties(const struct cli *c, const char *file_option, const char *pair_option,
 			       struct properties *list);
 

@@ -14,7 +14,8 @@ static const struct cli_option options[] = {
 	{ "add-config", true, "A=1,B=[2,3]", "the configs to set" },
 	{ "add-config-file", true, "FILE", "the same from a properties file" },
 	{ "delete-config", true, "A,B...", "the configs to remove" },
-	{ "entity-type", true, "TYPE...", "topics, brokers, broker-loggers, groups, client-metrics, users, clients or ips" },
+	{ "entity-type", true, "TYPE...",
+	  "topics, brokers, broker-loggers, groups, client-metrics, users, clients or ips" },
 	{ "entity-name", true, "NAME...", "the entity of that type" },
 	{ "entity-default", false, NULL, "the default entity of that type" },
 	{ "topic", true, "NAME", "short for --entity-type topics --entity-name NAME" },
@@ -193,7 +194,8 @@ static int alter(struct kc *k, const struct config_job *job)
 	if (status != CLI_OK)
 		return status;
 	if (entity->name[0])
-		printable_line(stdout, "Completed updating config for %.*s %s.", (int)strlen(type) - 1, type, entity->name);
+		printable_line(stdout, "Completed updating config for %.*s %s.", (int)strlen(type) - 1, type,
+			       entity->name);
 	else
 		printf("Completed updating default config for %s in the cluster.\n", type);
 	return CLI_OK;

@@ -193,7 +193,8 @@ static const char *parse_credential(const struct cli *c, const struct property *
 {
 	struct str rest = str_of(config->value);
 	int64_t iterations = -1;
-	bool is_valid = !str_skip_prefix(&rest, "iterations=") || conf_parse_int(str_next_field(&rest, ','), &iterations);
+	bool is_valid = !str_skip_prefix(&rest, "iterations=") ||
+			conf_parse_int(str_next_field(&rest, ','), &iterations);
 
 	if (!is_valid || rest.len < 0 || !str_skip_prefix(&rest, "password=") || rest.len == 0)
 		arguments_refuse(c, "write %s=[password=SECRET] or %s=[iterations=8192,password=SECRET]", config->name,

@@ -223,7 +223,8 @@ int configs_alter_resource(struct kc *k, const struct config_job *job)
 	for (uint32_t i = 0; i < job->deleted.n; i++)
 		changes[n++] = (config_change){ str_of(job->deleted.v[i].name), OPERATION_DELETE, STR_NULL };
 	for (uint32_t i = 0; i < job->added.n; i++)
-		changes[n++] = (config_change){ str_of(job->added.v[i].name), OPERATION_SET, str_of(job->added.v[i].value) };
+		changes[n++] = (config_change){ str_of(job->added.v[i].name), OPERATION_SET,
+						str_of(job->added.v[i].value) };
 	int status = requests_alter_configs(k, &resource, changes, n, &result);
 
 	if (status == CLI_OK && result->error_code != KAFKA_NONE)

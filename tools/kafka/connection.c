@@ -84,7 +84,8 @@ static void add_jaas_file(const struct cli *c, struct client_config *config)
 	if (why)
 		arguments_refuse(c, "the JAAS file %s of KAFKA_OPTS cannot be used: %s", path, why);
 	if (section.plain_entry)
-		properties_set(&config->properties, "sasl.jaas.config", strlen("sasl.jaas.config"), section.plain_entry);
+		properties_set(&config->properties, "sasl.jaas.config", strlen("sasl.jaas.config"),
+			       section.plain_entry);
 	mem_free(section.plain_entry);
 	mem_free(text);
 	mem_free(path);

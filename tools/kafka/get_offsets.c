@@ -154,7 +154,8 @@ static int print_offsets(struct kc *k, const struct rules *rules, const struct m
 				vector_push(v, n, capacity, found);
 		}
 	if (n == 0) {
-		(void)fputs("Error occurred: Could not match any topic-partitions with the specified filters\n", stderr);
+		(void)fputs("Error occurred: Could not match any topic-partitions with the specified filters\n",
+			    stderr);
 		return CLI_FAILED;
 	}
 	qsort(v, n, sizeof *v, compare_keys);

@@ -197,7 +197,10 @@ static int delete_groups(struct kc *k, const struct group_names *groups)
 	}
 	if (failed > 0 && failed == groups->n)
 		return status;
-	printf(failed ? "\nThese consumer groups were deleted successfully: " : "Deletion of requested consumer groups (");
+	if (failed > 0)
+		printf("\nThese consumer groups were deleted successfully: ");
+	else
+		printf("Deletion of requested consumer groups (");
 	print_deleted(groups, codes);
 	puts(failed ? "" : ") was successful.");
 	return status;
@@ -261,7 +264,7 @@ static void check_options(const struct cli *c)
 	check_filter(c, "state", STATES);
 	check_filter(c, "type", TYPES);
 	if (cli_has(c, "describe") && (arguments_count(c, "members offsets state") > 1 || *cli_value(c, "state", "")))
-		arguments_refuse(c, "--describe takes at most one of --offsets, --members and --state, without a value");
+		arguments_refuse(c, "--describe takes only one of --offsets, --members and --state, without a value");
 	if (cli_has(c, "delete-offsets")) {
 		arguments_require(c, "group topic");
 		cli_require_single(c, "group");

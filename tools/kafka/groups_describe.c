@@ -49,7 +49,8 @@ static int add_offset_row(struct kc *k, struct table *table, const char *group, 
 	return CLI_OK;
 }
 
-static int add_offset_rows(struct kc *k, struct table *table, const struct group_view *group, struct progress *v, uint32_t n)
+static int add_offset_rows(struct kc *k, struct table *table, const struct group_view *group, struct progress *v,
+			   uint32_t n)
 {
 	bool *is_assigned = mem_alloc(n + 1);
 	int status = CLI_OK;

@@ -7,6 +7,8 @@
 #include "topic_list.h"
 #include "wire/kafka_error.h"
 
+typedef struct consumer_group_describe_response_assignment described_assignment;
+
 static int compare_partitions(const void *x, const void *y)
 {
 	const struct assigned_partition *a = x, *b = y;
@@ -16,14 +18,15 @@ static int compare_partitions(const void *x, const void *y)
 	return (a->partition > b->partition) - (a->partition < b->partition);
 }
 
-static void add_partitions(struct kc *k, struct assigned_partitions *list, struct str topic, const int32_t *v, int32_t n)
+static void add_partitions(struct kc *k, struct assigned_partitions *list, struct str topic, const int32_t *v,
+			   int32_t n)
 {
 	topic = topic_list_keep(k, topic);
 	for (int32_t i = 0; i < n; i++)
 		list->v[list->n++] = (struct assigned_partition){ topic, v[i] };
 }
 
-static struct assigned_partitions copy_assignment(struct kc *k, const struct consumer_group_describe_response_assignment *from)
+static struct assigned_partitions copy_assignment(struct kc *k, const described_assignment *from)
 {
 	size_t total = 0;
 

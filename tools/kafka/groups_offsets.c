@@ -21,7 +21,8 @@ static struct offset_reset read_reset(const struct cli *c)
 	if (cli_has(c, "to-earliest"))
 		return (struct offset_reset){ RESET_TO_EARLIEST, 0 };
 	if (cli_has(c, "to-offset"))
-		return (struct offset_reset){ RESET_TO_OFFSET, max(cli_number(c, "to-offset", 0, -INT64_MAX, INT64_MAX), 0) };
+		return (struct offset_reset){ RESET_TO_OFFSET,
+					      max(cli_number(c, "to-offset", 0, -INT64_MAX, INT64_MAX), 0) };
 	if (cli_has(c, "shift-by"))
 		return (struct offset_reset){ RESET_SHIFT_BY, cli_number(c, "shift-by", 0, -INT64_MAX, INT64_MAX) };
 	if (cli_has(c, "to-datetime"))
@@ -34,7 +35,8 @@ static struct offset_reset read_reset(const struct cli *c)
 }
 
 /* With --from-file, `offset` of each partition is the one that the file asks for. Otherwise it is the committed one. */
-static int find_partitions(struct kc *k, const struct cli *c, struct kafka_route *group, struct progress **v, uint32_t *n)
+static int find_partitions(struct kc *k, const struct cli *c, struct kafka_route *group, struct progress **v,
+			   uint32_t *n)
 {
 	if (cli_has(c, "from-file"))
 		return groups_read_offsets(cli_value(c, "from-file", ""), group->key, v, n) ? CLI_OK : CLI_FAILED;
@@ -51,7 +53,8 @@ static int find_target(struct kc *k, const struct cli *c, struct offset_reset re
 		return CLI_OK;
 	}
 	if (reset.way == RESET_SHIFT_BY && progress->offset < 0) {
-		printable_line(stderr, "Cannot shift offset for partition %s-%d since there is no current committed offset",
+		printable_line(stderr,
+			       "Cannot shift offset for partition %s-%d since there is no current committed offset",
 			       progress->topic, progress->partition);
 		return CLI_FAILED;
 	}
@@ -98,7 +101,8 @@ static int reset_inactive_group(struct kc *k, const struct cli *c, struct offset
 	return status;
 }
 
-static int reset_group(struct kc *k, const struct cli *c, struct offset_reset reset, const char *name, struct table *table)
+static int reset_group(struct kc *k, const struct cli *c, struct offset_reset reset, const char *name,
+		       struct table *table)
 {
 	struct group_view group;
 	int status = kafka_groups_load(k, name, &group);
@@ -107,8 +111,8 @@ static int reset_group(struct kc *k, const struct cli *c, struct offset_reset re
 		return status;
 	if (!group.exists || str_is(group.state, "Empty"))
 		return reset_inactive_group(k, c, reset, &group.route, table);
-	kafka_groups_print_error("Assignments can only be reset if the group '%s' is inactive, but the current state is "
-				 "%.*s.",
+	kafka_groups_print_error("Assignments can only be reset if the group '%s' is inactive, but the current state "
+				 "is %.*s.",
 				 name, TEXT_STR(group.state));
 	return CLI_FAILED;
 }
