@@ -64,7 +64,7 @@ enum schema_operation {
 	SCHEMA_DECODE_ANY,		/* a whole record: with Confluent's frame, with AWS Glue's, or with none */
 	SCHEMA_ENCODE_GLUE,		/* what follows Glue's frame, uncompressed */
 	SCHEMA_ENCODE_GIVEN,		/* without a frame, for the message whose indexes stand before the JSON */
-	SCHEMA_BATCH,			/* requests to decode or encode, in a row; the result is the first of their responses */
+	SCHEMA_BATCH,			/* several requests to decode or encode, to the first of their responses */
 	SCHEMA_PING,			/* succeeds if the process works, and is confined */
 	SCHEMA_COLUMNS,			/* of a variant */
 	SCHEMA_ROW_FRAMED,		/* as SCHEMA_DECODE_FRAMED, to a variant and a row with its columns */
