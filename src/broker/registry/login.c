@@ -41,15 +41,23 @@ struct login {
 
 /* ---- what the cluster takes ---- */
 
+/* The replication listener of a managed cluster has SASL for brokers alone, even if all clients are anonymous. */
+static bool authenticates_clients(const struct listener_security *l)
+{
+	if (l->tls && l->tls_settings.client_auth != TLS_PEER_NOT_ASKED)
+		return true;
+	for (enum sasl_mechanism mechanism = 0; l->sasl && mechanism < SASL_MECHANISM_N; mechanism++)
+		if (mechanism != SASL_BROKER && l->mechanisms[mechanism])
+			return true;
+	return false;
+}
+
 static bool has_authentication(const struct security_settings *s)
 {
-	for (int i = 0; i < s->listeners_n; i++) {
-		const struct listener_security *l = &s->listeners[i];
-
-		if (l->sasl || (l->tls && l->tls_settings.client_auth != TLS_PEER_NOT_ASKED))
+	for (int i = 0; i < s->listeners_n; i++)
+		if (authenticates_clients(&s->listeners[i]))
 			return true;
-	}
-	return false;
+	return !security_settings_accept_anonymous(s);
 }
 
 static bool takes_stored_users(const struct security_settings *s)

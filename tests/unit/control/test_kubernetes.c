@@ -213,6 +213,23 @@ Test(kubernetes, custom_listeners_change_what_is_advertised_and_not_what_is_boun
 	cr_assert(has_argument(broker, "advertised.listeners=CLIENT_SECURE://b-60.test:9060,REPLICATION://b:9093"));
 }
 
+Test(kubernetes, the_schema_registry_listens_in_the_pod_and_has_ports_in_the_service)
+{
+	struct node *broker = make_broker("demo", "a");
+	size_t ports_n = json_array_size(record_get(own(manifest_service(&options, broker, SERVICE_INTERNAL)),
+						    "spec.ports"));
+
+	json_object_set(record_get(broker->cluster->record, "spec"), "serverProperties",
+			parse("{'" REGISTRY_SETTING "': 'true'}"));
+	cr_assert(has_argument(broker, "listeners=CLIENT_SECURE://:9094,REPLICATION://:9093"));
+	cr_assert(has_argument(broker, "schema.registry.listeners=https://:8481"));
+	cr_assert(has_argument(broker, "schema.registry.tls.listener.name=CLIENT_SECURE"));
+	cr_assert_not(has_argument(broker, REGISTRY_SETTING "=true"));
+	json_t *ports = record_get(own(manifest_service(&options, broker, SERVICE_INTERNAL)), "spec.ports");
+
+	cr_assert_eq(json_array_size(ports), ports_n + 2);
+}
+
 Test(kubernetes, templates_are_merged_for_all_clusters_then_for_a_role_and_then_for_one_cluster)
 {
 	struct node *broker = make_broker("demo", "a"), *other = make_broker("other", "a");
