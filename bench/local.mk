@@ -10,3 +10,4 @@ EXTRA_DIST += %D%/tls %D%/tiered %D%/backup %D%/with_minio.py %D%/kafka_tools.py
 EXTRA_DIST += %D%/channel-sink %D%/volumes.py %D%/background_work.py %D%/regress_background.py
 dist_noinst_SCRIPTS += %D%/bench %D%/neighbours %D%/mirror %D%/channel %D%/regress %D%/scrape %D%/write-cost %D%/roles
 dist_noinst_SCRIPTS += %D%/apply %D%/hostile %D%/volume %D%/background %D%/compaction %D%/kafka-scripts
+dist_noinst_SCRIPTS += %D%/registry
