@@ -1,5 +1,6 @@
 """Records that confluent-kafka's serializers write are decoded by `moldau consume`, and those that `moldau produce`
-encodes are read by its deserializers. Arguments: the command, the registry's URL, a broker."""
+encodes are read by its deserializers. Arguments: the command, the URL of the broker's registry, that of one with
+GUIDs, a broker."""
 
 import json
 import random
@@ -16,12 +17,13 @@ import confluent_kafka
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient, header_schema_id_serializer
 from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
+from confluent_kafka.schema_registry.error import SchemaRegistryError
 from confluent_kafka.schema_registry.json_schema import JSONDeserializer, JSONSerializer
 from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer
 from confluent_kafka.serialization import DoubleSerializer, IntegerSerializer, MessageField, SerializationContext
 from google.protobuf import json_format
 
-MOLDAU, URL, BROKER = sys.argv[1:]
+MOLDAU, URL, URL_WITH_GUIDS, BROKER = sys.argv[1:]
 SCHEMAS = Path(__file__).resolve().parents[2] / "golden/schemas"
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 BY_TOPIC = {"subject.name.strategy.type": "TOPIC"}
@@ -45,8 +47,8 @@ def round_trip(name, serializer, deserializer, values, *options):
     for value in values:
         producer.produce(topic, serializer(value, context))
     assert producer.flush(60) == 0
-    decoded = moldau("consume", topic, "-o", "beginning", "-e", "--registry", URL)
-    moldau("produce", topic, "--registry", URL, "--value-schema", f"{topic}-value", *options, stdin=decoded)
+    decoded = moldau("consume", topic, "-o", "beginning", "-e")
+    moldau("produce", topic, "--value-schema", f"{topic}-value", *options, stdin=decoded)
     consumer = Consumer({"bootstrap.servers": BROKER, "group.id": topic})
     consumer.assign([TopicPartition(topic, 0, 0)])
     read = [deserializer(message.value(), context) for message in consumer.consume(2 * len(values), 60)]
@@ -116,8 +118,6 @@ def protobuf():
     for name, (kind, example) in examples.items():
         decoded = round_trip("proto", ProtobufSerializer(kind, registry, BY_TOPIC), ProtobufDeserializer(kind),
                              [json_format.ParseDict(example, kind())], "--value-message", name)
-        if isinstance(decoded[0].get("tags"), list):  # Karapace has dropped the option map_entry
-            decoded[0]["tags"] = {entry["key"]: entry["value"] for entry in decoded[0]["tags"]}
         assert decoded == [example], decoded
 
 
@@ -130,6 +130,7 @@ def json_schema():
 
 def ids_in_headers():
     """A correction of the decoded text is read by the deserializer, still by the header."""
+    registry, other = SchemaRegistryClient({"url": URL_WITH_GUIDS}), ("--registry", URL_WITH_GUIDS)
     conf = {**BY_TOPIC, "schema.id.serializer": header_schema_id_serializer}
     message_type = import_module("order_pb2").Order.Line
     schema = '{"type": "record", "name": "Line", "fields": [{"name": "sku", "type": "string"}]}'
@@ -141,10 +142,10 @@ def ids_in_headers():
         producer, context = Producer({"bootstrap.servers": BROKER}), SerializationContext(topic, MessageField.VALUE, [])
         producer.produce(topic, serializer(make(sku="tea-500"), context), headers=context.headers)
         assert producer.flush(60) == 0
-        line = json.loads(moldau("consume", topic, "-o", "beginning", "-e", "--registry", URL, "-f", "json"))
+        line = json.loads(moldau("consume", topic, "-o", "beginning", "-e", *other, "-f", "json"))
         assert line["value_decoded"]["sku"] == "tea-500" and "value_schema_guid" in line, line
         line["value_decoded"]["sku"] = "coffee-250"
-        moldau("produce", topic, "--registry", URL, "-f", "json", stdin=json.dumps(line))
+        moldau("produce", topic, *other, "-f", "json", stdin=json.dumps(line))
         consumer = Consumer({"bootstrap.servers": BROKER, "group.id": topic})
         consumer.assign([TopicPartition(topic, 0, 1)])
         message = consumer.poll(60)
@@ -163,9 +164,40 @@ def numbers():
     assert moldau("consume", topic, "--last", "1", "--keys", *types) == "-7\t19.99\n"
 
 
+def defaults_and_evolution():
+    """With no setting but the URL. A second client has no cache, so it looks the schemas up."""
+    def make(*more, **conf):
+        schema = json.dumps({"type": "record", "name": "User", "fields": [{"name": "id", "type": "int"}, *more]})
+        return AvroSerializer(SchemaRegistryClient({"url": URL}), schema, conf=conf)
+
+    context, email = SerializationContext("users", MessageField.VALUE), {"name": "email", "type": "string"}
+    first = make()({"id": 1}, context)
+    assert make(**{"auto.register.schemas": False})({"id": 1}, context) == first
+    try:
+        make(email)({"id": 2, "email": "a"}, context)
+        raise AssertionError("an incompatible schema was accepted")
+    except SchemaRegistryError as error:
+        refusal = error
+    assert refusal.http_status_code == 409 and "email" in refusal.error_message, refusal
+    make({**email, "default": "none"})({"id": 2, "email": "a"}, context)
+    latest = AvroDeserializer(SchemaRegistryClient({"url": URL}), conf={"use.latest.version": True})
+    assert latest(first, context) == {"id": 1, "email": "none"}
+    assert registry.get_versions("users-value") == registry.delete_subject("users-value") == [1, 2]
+
+
+def protobuf_by_the_registrys_descriptor():
+    kind, context = import_module("order_pb2").Order, SerializationContext("orders", MessageField.VALUE)
+    order = kind(order_id=7, tags={"a": "b"})
+    written = ProtobufSerializer(kind, registry)(order, context)
+    for conf in {"auto.register.schemas": False}, {"auto.register.schemas": False, "use.latest.version": True}:
+        assert ProtobufSerializer(kind, SchemaRegistryClient({"url": URL}), conf)(order, context) == written
+    assert ProtobufDeserializer(kind, {}, SchemaRegistryClient({"url": URL}))(written, context) == order
+
+
 print("version confluent-kafka", confluent_kafka.__version__)
 failed = False
-for step in (avro, protobuf, json_schema, ids_in_headers, numbers):
+for step in (avro, protobuf, json_schema, ids_in_headers, numbers, defaults_and_evolution,
+             protobuf_by_the_registrys_descriptor):
     try:
         step()
         print("ok", step.__name__)

@@ -7,32 +7,31 @@ import pytest
 from harness.channel.channel_process import channels, lake  # noqa: F401
 from harness.channel.topic_traffic import produce
 from harness.cluster import Cluster
-from harness.schema_registry import Registry, framed
+from harness.schema_registry import OwnRegistry, framed
 
 # ruff: noqa: F811
 
 
 @pytest.fixture(scope="module")
-def cluster():
-    started = Cluster(workers=1).start()
+def registry():
+    return OwnRegistry()
+
+
+@pytest.fixture(scope="module")
+def cluster(registry):
+    started = Cluster(*registry.options, workers=1).start()
     yield started
     started.finish()
 
 
 @pytest.fixture
-def registry():
-    with Registry() as started:
-        yield started
-
-
-@pytest.fixture
-def start(cluster, lake, registry, channels):
+def start(cluster, lake, channels):
     """Creates a topic with these records, and starts a channel from it to the table db.TOPIC."""
     def start_channel(topic, records, settings=None):
         cluster.moldau("topics", "create", topic)
         produce(cluster.bootstrap, topic, records)
         return channels(cluster.bootstrap, topic, lake.storage_settings() | lake.catalog_settings(f"db.{topic}") | {
-            "value.converter": "schema", "schema.registry.url": registry.url, **(settings or {})})
+            "value.converter": "schema", **(settings or {})})
     return start_channel
 
 

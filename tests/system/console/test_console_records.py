@@ -142,7 +142,8 @@ def guard_the_registry(plane, registry):
     assert page.sign_in(accessKeyId=key["accessKeyId"], secretAccessKey=key["secretAccessKey"]) == 200
     assert page.send("POST", "/console/schemas", {"cluster": "_dev", "call": "subjects"}) == 403
     assert page.send("POST", "/console/schemas", {"cluster": "_dev", "call": "settings"}) == 200
-    assert page.body == {"url": registry.url, "username": "u", "mayDescribeCluster": False}
+    assert page.body == {"exists": True, "isOwn": False, "url": registry.url, "username": "u",
+                         "mayDescribeCluster": False}
     assert page.send("POST", "/console/samples", {"cluster": "_dev", "group": "slow"}) == 403
     assert page.kafka("DescribeBrokerConfigs", {"resources": [{"resource_name": "1"}]}) == 403
     audit = Path(f"{plane.dir}/audit.log").read_text()

@@ -12,12 +12,19 @@ from confluent_kafka import Consumer, Producer
 from harness.channel.lake_mock import KEY_ID, REGION, SECRET, WAREHOUSE, LakeMock
 from harness.cluster import BUILD, wait_for
 from harness.control.backups import launch, wait_backed_up
-from harness.control.channels import Channel, channels_command, create_cluster, iceberg_request, s3_request
+from harness.control.channels import (
+    Channel,
+    channels_command,
+    create_cluster,
+    iceberg_request,
+    register,
+    s3_request,
+    with_registry,
+)
 from harness.control.delivery import ORDER, count_rows, delivered, format_order, moldau, operators_defaults, produce
 from harness.control.security import IAM, SCRAM
 from harness.control_plane import ControlPlane, is_running
 from harness.isolated import isolated
-from harness.schema_registry import Registry
 
 GLUE_HEADER = b"\x03\x00" + bytes(range(16))  # of AWS Glue's serializer
 TLS = {"EncryptionInTransit": {"ClientBroker": "TLS", "InCluster": True}}
@@ -30,11 +37,10 @@ def quicken(request):
 
 @isolated
 def test_msks_requests_deliver_new_records_also_while_the_control_plane_is_down():
-    with LakeMock(auth="oauth") as lake, Registry() as registry, ControlPlane(*operators_defaults(lake)) as plane:
-        cluster = create_cluster(plane, "orders")
+    with LakeMock(auth="oauth") as lake, ControlPlane(*operators_defaults(lake)) as plane:
+        cluster = create_cluster(plane, "orders", **with_registry(plane))
         where = "--bootstrap", cluster.bootstrap()
-        registry.add("order", ORDER, "JSON")
-        assert plane.clusters("set-registry", "shop", registry.url).returncode == 0
+        register(plane, "order", ORDER)
         produce(plane, [0], *where)
         objects = Channel(cluster, quicken(s3_request(cluster, "archive")))
         request = quicken(iceberg_request(cluster, "lake"))
@@ -120,10 +126,10 @@ def test_the_command_starts_at_a_sinks_group_on_a_secured_cluster_and_delivers_l
         assert result.returncode == 0, result
         return result.stdout
 
-    with LakeMock(vends=True) as lake, Registry() as registry, ControlPlane() as plane:
-        create_cluster(plane, "orders", "control-iceberg", EncryptionInfo=TLS, ClientAuthentication={"Sasl": IAM})
-        assert plane.clusters("set-registry", "shop", registry.url).returncode == 0
-        registry.add("orders-value", ORDER, "JSON")
+    with LakeMock(vends=True) as lake, ControlPlane() as plane:
+        create_cluster(plane, "orders", "control-iceberg", EncryptionInfo=TLS, ClientAuthentication={"Sasl": IAM},
+                       **with_registry(plane))
+        register(plane, "orders-value", ORDER)
         table = "--iceberg", lake.catalog_url, "--warehouse", WAREHOUSE, "--table", "sales.orders", "--freshness", "1"
         table += "--s3-region", REGION
         channels("create", "sink", "--topic", "control-iceberg", *table)
@@ -139,7 +145,7 @@ def test_the_command_starts_at_a_sinks_group_on_a_secured_cluster_and_delivers_l
                  ["moldau"]["status"]["dead_letters"] == 2, 60)
         assert count_rows(lake, "sales.orders") == 1
         letters = lake.objects()
-        registry.add("other", ORDER | {"description": "later"}, "JSON")
+        register(plane, "orders-later", ORDER | {"description": "later"})
         assert channels("redeliver", "lake") == "1 of 2 dead letters are rows now, and 1 are not\n"
         assert count_rows(lake, "sales.orders") == 2
         for url in lake.objects():

@@ -7,6 +7,7 @@ import urllib.parse
 from pathlib import Path
 
 from harness.cluster import BUILD, wait_for
+from harness.control.operations import configure
 from harness.control_plane import ManagedCluster, create_request
 
 ROLE = "arn:aws:iam::000000000000:role/channel"
@@ -72,6 +73,19 @@ def create_cluster(plane, *topics, name="shop", **changes):
     wait_for("the topics exist",
              lambda: all(plane.request("GET", f"{path}/{topic}")[1].get("status") == "ACTIVE" for topic in topics))
     return cluster
+
+
+def with_registry(plane):
+    """The members of CreateCluster that turn the brokers' schema registry on."""
+    return {"ConfigurationInfo": configure(plane, "registry", "schema.registry.enable=true")}
+
+
+def register(plane, subject, schema, kind="json"):
+    Path("schema").write_text(json.dumps(schema))
+    result = plane.run(f"{BUILD}/moldau", "schemas", "register", subject, "schema", "--type", kind, "--cluster", "shop",
+                       "--output", "json")
+    assert result.returncode == 0, result.stderr
+    return json.loads(result.stdout)["id"]
 
 
 def topic_list(cluster, topic, converter, schema=None):

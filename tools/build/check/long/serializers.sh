@@ -1,1 +1,2 @@
 run "confluent-kafka's serializers" tests/interop/serializers
+run "the serializers of @confluentinc/schemaregistry" tests/interop/serializers-js
