@@ -16,6 +16,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/vector.h"
 #include "os/crypto/tls_os.h"
 #include "os/net/listen_os.h"
 
@@ -26,6 +27,7 @@
 #define IDLE_S 30			/* a connection without a request is closed */
 #define UNREAD_BYTES_MAX (64u << 20)
 #define SMALL_BODY_BYTES 65536		/* such a body is sent regardless of that limit */
+#define LARGE_REQUESTS_MAX 32
 
 struct server {
 	struct tls_os *tls;
@@ -38,6 +40,76 @@ struct server {
 /* Both are of all servers of the process. */
 static uint64_t unread_bytes;		/* of the bodies of http_respond_with_buffer() that wait for their clients */
 static int spare_fd = -1;		/* see net_os_turn_away() */
+
+/* ---- large requests ---- */
+
+/*
+ * evhttp reads a whole request before the handler can check who has sent it. Where bodies may be large, anybody could
+ * fill the memory with requests that never end. So only some large ones may be arriving, and the oldest is dropped.
+ */
+struct arrival {
+	const struct bufferevent *connection;	/* only compared: it may have been freed */
+	size_t bytes;			/* since its last request */
+};
+
+static struct arrival *arrivals;	/* by descriptor */
+static size_t arrivals_n;
+static struct bufferevent *large_requests[LARGE_REQUESTS_MAX];	/* oldest first; each holds a reference */
+static int large_requests_n;
+
+static int find_large_request(const struct bufferevent *connection)
+{
+	for (int i = 0; i < large_requests_n; i++)
+		if (large_requests[i] == connection)
+			return i;
+	return -1;
+}
+
+static void forget_large_request(int at)
+{
+	bufferevent_decref(large_requests[at]);
+	large_requests_n--;
+	memmove((void *)&large_requests[at], (void *)&large_requests[at + 1],
+		(size_t)(large_requests_n - at) * sizeof *large_requests);
+}
+
+static void on_input(struct evbuffer *input, const struct evbuffer_cb_info *change, void *arg)
+{
+	struct bufferevent *connection = arg;
+	int fd = bufferevent_getfd(connection);
+
+	(void)input;
+	if (change->n_added == 0 || fd < 0)
+		return;
+	if ((size_t)fd >= arrivals_n)
+		vector_extend(arrivals, arrivals_n, 2 * (size_t)fd + 1);
+	if (arrivals[fd].connection != connection)
+		arrivals[fd] = (struct arrival){ connection, 0 };
+	arrivals[fd].bytes += change->n_added;
+	if (arrivals[fd].bytes <= SMALL_BODY_BYTES || find_large_request(connection) >= 0)
+		return;
+	/* A connection that evhttp has closed meanwhile has no callbacks any more. */
+	if (large_requests_n == LARGE_REQUESTS_MAX) {
+		bufferevent_trigger_event(large_requests[0], BEV_EVENT_READING | BEV_EVENT_TIMEOUT,
+					  BEV_TRIG_DEFER_CALLBACKS);
+		forget_large_request(0);
+	}
+	bufferevent_incref(connection);
+	large_requests[large_requests_n++] = connection;
+}
+
+static void note_arrival(struct evhttp_request *req)
+{
+	struct bufferevent *connection = evhttp_connection_get_bufferevent(evhttp_request_get_connection(req));
+	int fd = bufferevent_getfd(connection), at = find_large_request(connection);
+
+	if (fd >= 0 && (size_t)fd < arrivals_n)
+		arrivals[fd].bytes = 0;
+	if (at >= 0)
+		forget_large_request(at);
+}
+
+/* ---- serving ---- */
 
 static const char *method_name(enum evhttp_cmd_type method)
 {
@@ -69,6 +141,7 @@ static void dispatch_request(struct evhttp_request *req, void *arg)
 	char *peer = NULL;
 	ev_uint16_t port;
 
+	note_arrival(req);
 	evhttp_connection_get_peer(evhttp_request_get_connection(req), &peer, &port);
 	request.peer = peer;
 	request.tls = server->tls != NULL;
@@ -102,6 +175,8 @@ static struct bufferevent *create_connection(struct event_base *base, void *arg)
 	/* While a response is being sent, libevent reads on to notice a close, and keeps all that comes. It takes a
 	 * body only when all of it is buffered, so the limit must be above the largest one. */
 	bufferevent_setwatermark(connection, EV_READ, 0, server->body_bytes_max + READ_AHEAD_MARGIN);
+	if (server->body_bytes_max > HTTP_BODY_MAX)
+		must(evbuffer_add_cb(bufferevent_get_input(connection), on_input, connection) != NULL);
 	return connection;
 }
 
