@@ -71,7 +71,7 @@ struct formatter *formatter_new(const struct cli *c, const struct properties *pr
 	const char *of_values =
 		property_text(properties, "value.deserializer", cli_value(c, "value-deserializer", NULL));
 
-	for (int column = 0; column < COLUMNS; column++)
+	for (enum column column = 0; column < COLUMNS; column++)
 		f->prints[column] = property_flag(properties, column_properties[column], column == VALUE);
 	f->types[KEY] = find_deserializer(c, of_keys);
 	f->types[VALUE] = find_deserializer(c, of_values);
@@ -177,7 +177,7 @@ bool formatter_print(struct formatter *formatter, const struct fetched_record *f
 	bool has_columns = false;
 
 	buf_reset(&formatter->line);
-	for (int column = 0; column < COLUMNS; column++) {
+	for (enum column column = 0; column < COLUMNS; column++) {
 		if (!formatter->prints[column])
 			continue;
 		if (has_columns)
