@@ -267,7 +267,8 @@ void kc_call_parallel(struct kc *k, int16_t key, int version_max, const struct k
 			continue;
 		outstanding++;
 		kafka_cluster_call(k->cluster, &(struct kafka_call){
-			.route = &states[i].route, .request = { key, (int16_t)version_max, calls[i].request, timeout_ms },
+			.route = &states[i].route,
+			.request = { key, (int16_t)version_max, calls[i].request, .timeout_ms = timeout_ms },
 			.on_done = on_parallel_done, .ctx = &states[i] });
 	}
 	/* A broker that turns out to be another one after all drops the other calls to it without a word. */
