@@ -190,13 +190,14 @@ def test_the_image_replaces_an_ensemble_of_zookeeper():
     official.wait_for_log("started")
     network.start("kafka1")
     network.containers["kafka1"].wait_for_log("still waiting for the quorum")
-    assert official.attempt("zkServer.sh status").returncode == 1
+    assert official.attempt("zkServer.sh status || cub zk-ready zoo2:2181 0").returncode == 1
     network.start("zoo3", "zoo1", "kafka3")
     network.wait_until_ready(*BROKERS, "f3a9c1")
     wait_for_brokers(BROKERS, [1001, 1002, 1003])
     written = produce("kafka1", "first")
     assert Path("volume/moldau-data/zookeeper").is_dir()
     official.run("moldau-health && nc -z localhost 2181 && zkServer.sh status && zkCli.sh ls /")
+    official.run("cub zk-ready none:2181,zoo3:2181/kafka 30 && cub kafka-ready -b kafka1:9092 3 30")
     assert official.run("echo ruok | nc -w 2 localhost 2181") == "imok"
     assert "ruok" in official.run("curl -fsS localhost:8080/commands/ruok")
     assert official.run("zookeeper-shell zoo1:2181 ls /brokers/ids") == "[1001, 1002, 1003]\n"
