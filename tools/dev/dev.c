@@ -829,6 +829,8 @@ static bool begin_startup(struct dev *d)
 			return die("the quorum's certificate cannot be used", why, NULL);
 		d->startup_options.quorum_tls = tls_os_port(tls);
 	}
+	if (cluster->runs_quorum)
+		d->startup_options.own_quorum_node = cluster->own_node;
 	if (d->startup_options.broker_port || cluster->is_shared)
 		d->startup = dev_startup_new(d->launcher, &d->startup_options);
 	return true;

@@ -85,9 +85,13 @@ static void share_quorum(struct dev_cluster *cluster)
 	cluster->is_shared = true;
 	cluster->runs_quorum = m->self >= 0;
 	if (m->kind == MEMBERSHIP_ZOOKEEPER_SERVER) {
-		text_printf(&list, "127.0.0.1:%d", second_port(m->zookeeper.client_port));
+		snprintf(cluster->own_node, sizeof cluster->own_node, "127.0.0.1:%d",
+			 second_port(m->zookeeper.client_port));
+		text_add(&list, cluster->own_node);
 		return;
 	}
+	if (cluster->runs_quorum)
+		snprintf(cluster->own_node, sizeof cluster->own_node, "127.0.0.1:%d", m->nodes[m->self].port);
 	/* The container's own name may not resolve in it, least of all that of a single node. */
 	for (int i = 0; i < m->nodes_n; i++) {
 		int port = m->kind == MEMBERSHIP_KRAFT ? m->nodes[i].port : second_port(m->nodes[i].port);

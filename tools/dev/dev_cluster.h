@@ -26,6 +26,7 @@ struct dev_cluster {			/* starts zeroed, which is a broker that is alone */
 	bool is_shared;			/* the quorum is not private to this container */
 	bool runs_quorum;		/* if it is shared: one of its nodes is in this container */
 	char addresses[DEV_CLUSTER_LIST_BYTES];		/* if it is shared: for its clients in this container */
+	char own_node[24];		/* if it runs a node: the address of that one */
 	char identity[PATH_MAX], ca[PATH_MAX];		/* PEM files; "": no TLS */
 	const struct membership *membership;
 	const char *dir;

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "client/kafka.h"
 #include "client/quorum.h"
+#include "client/quorum_probe.h"
 #include "os/clock_os.h"
 #include "os/crypto/crypto_os.h"
 #include "os/log_os.h"
@@ -28,6 +29,7 @@ struct dev_startup {
 	struct dev_startup_options options;
 	struct kafka_client_options client_options;
 	struct qclient *quorum;
+	struct quorum_probe *own_node;
 	struct kafka_client *broker;
 	uint8_t broker_key[AUTH_BROKER_KEY_BYTES];
 	enum step step;
@@ -86,6 +88,29 @@ static bool is_quorum_ready(struct dev_startup *startup)
 		must(err == OK);
 	}
 	return q_state(startup->quorum) == Q_READY;
+}
+
+/*
+ * A node with an empty volume serves clients before it has replaced its former self as a voter. Whoever then took the
+ * container for healthy and stopped the next one would leave the quorum without a majority.
+ */
+static bool is_own_node_a_voter(struct dev_startup *startup)
+{
+	const struct quorum_status *status = quorum_probe_status(startup->own_node);
+	bool votes = status->role == QUORUM_FOLLOWER || status->role == QUORUM_LEADER;
+
+	if (status->known && votes && status->has_leader && !status->changing)
+		return true;
+	quorum_probe_send(startup->own_node);
+	startup->next_request_us = now_us(startup) + RETRY_US / 4;
+	return false;
+}
+
+static enum step first_step_for_broker(const struct dev_startup_options *options)
+{
+	if (options->broker_port == 0)
+		return DONE;
+	return options->is_secured ? READ_BROKER_KEY : AWAIT_BROKER;
 }
 
 static void read_broker_key(struct dev_startup *startup)
@@ -201,9 +226,7 @@ struct dev_startup *dev_startup_new(struct dev_launcher *launcher, const struct 
 	struct loop_os *loop = dev_launcher_loop(launcher);
 
 	startup->options = *options;
-	startup->step = options->is_secured ? READ_BROKER_KEY : AWAIT_BROKER;
-	if (options->broker_port == 0)
-		startup->step = AWAIT_QUORUM;
+	startup->step = options->own_quorum_node ? AWAIT_QUORUM : first_step_for_broker(options);
 	startup->client_options = (struct kafka_client_options){
 		.net = net_os_new(loop, FRAME_BYTES_MAX),
 		.loop = loop_os_port(loop),
@@ -213,6 +236,10 @@ struct dev_startup *dev_startup_new(struct dev_launcher *launcher, const struct 
 		.security = &security,
 		.security_ctx = startup,
 	};
+	if (options->own_quorum_node) {
+		startup->own_node = quorum_probe_open(startup->client_options.net, options->own_quorum_node);
+		quorum_probe_use_tls(startup->own_node, options->quorum_tls);
+	}
 	if (options->broker_port > 0)
 		startup->broker = kafka_client_new(&startup->client_options, str_of(options->broker_host),
 						   (uint16_t)options->broker_port);
@@ -225,6 +252,9 @@ static void close_connections(struct dev_startup *startup)
 	if (startup->quorum)
 		q_close(startup->quorum);
 	startup->quorum = NULL;
+	if (startup->own_node)
+		quorum_probe_close(startup->own_node);
+	startup->own_node = NULL;
 	if (startup->broker)
 		kafka_client_free(startup->broker);
 	startup->broker = NULL;
@@ -264,8 +294,8 @@ bool dev_startup_poll(struct dev_startup *startup)
 		return false;
 	switch (startup->step) {
 	case AWAIT_QUORUM:
-		if (is_quorum_ready(startup))
-			startup->step = DONE;
+		if (is_own_node_a_voter(startup))
+			startup->step = first_step_for_broker(&startup->options);
 		return false;
 	case READ_BROKER_KEY:
 		read_broker_key(startup);

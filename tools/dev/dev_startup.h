@@ -1,6 +1,6 @@
 /*
- * dev_startup.h - waits until the one broker of `moldau dev` serves clients, and creates its initial topics. In a
- * container without a broker, it waits until the quorum serves.
+ * dev_startup.h - waits until the one broker of `moldau dev` serves clients, and creates its initial topics. If
+ * the container has a node of a shared quorum, it first waits until that node votes.
  *
  * It connects to the inter-broker listener. If the broker is secured, it logs in with the broker key from the quorum,
  * so that it needs no user and no ACL.
@@ -18,6 +18,7 @@ struct net_tls;
 
 struct dev_startup_options {
 	const char *quorum_addresses;		/* HOST:PORT,...; borrowed */
+	const char *own_quorum_node;		/* of a shared quorum: its address; borrowed. NULL: there is none */
 	char broker_host[MEMBERSHIP_HOST_BYTES];
 	int broker_port;			/* 0: there is no broker */
 	struct net_tls *quorum_tls, *broker_tls;	/* NULL: none */

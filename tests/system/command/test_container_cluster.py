@@ -117,6 +117,8 @@ def test_three_containers_keep_their_records_while_each_is_killed_in_turn():
         if victim == "kafka1":
             shutil.rmtree("volume-kafka1")
         network.up(victim)
+        # Otherwise the next kill would leave no majority.
+        assert "learner" not in network.containers[victim].run("moldau quorum status").lower()
     wait_until_in_sync("kafka1")
     assert [network.stop(name) for name in BROKERS] == [0, 0, 0]
     network.up(*BROKERS)
