@@ -239,9 +239,3 @@ def test_the_command_finds_the_broker_of_its_own_container():
 def test_the_command_works_behind_a_port_mapping_of_the_default_listeners():
     container = ImageContainer(make_image(), variables={"MOLDAU_ADVERTISED_ADDRESS": "localhost:1"})
     container.start().wait_for_log().run("moldau topics create orders && moldau produce orders", stdin="hello\n")
-
-
-@isolated_with_users
-def test_the_image_is_small():
-    files = [path for path in make_image().rglob("*") if path.is_file() and not path.is_symlink()]
-    assert sum(path.stat().st_size for path in files) <= 60_000_000

@@ -24,7 +24,9 @@ import software.amazon.awssdk.services.kafka.model.ClusterState;
 public class MoldauTest {
     private static final DockerImageName IMAGE =
             DockerImageName.parse(System.getenv().getOrDefault("MOLDAU_IMAGE", "moldau"));
-    private static final Duration START_TIMEOUT = Duration.ofMinutes(10);
+    private static final Duration START_TIMEOUT = Duration.ofMinutes(3);
+    /** With any image, the Kafka modules sometimes run their start script while Docker still writes it. */
+    private static final int START_ATTEMPTS = 3;
 
     private static void writeAndRead(String servers) throws Exception {
         Map<String, Object> common = Map.of("bootstrap.servers", servers);
@@ -43,7 +45,7 @@ public class MoldauTest {
     @Test
     public void theModuleForApacheKafka() throws Exception {
         try (var kafka = new KafkaContainer(IMAGE.asCompatibleSubstituteFor("apache/kafka"))) {
-            kafka.withStartupTimeout(START_TIMEOUT).start();
+            kafka.withStartupTimeout(START_TIMEOUT).withStartupAttempts(START_ATTEMPTS).start();
             writeAndRead(kafka.getBootstrapServers());
         }
     }
@@ -51,7 +53,7 @@ public class MoldauTest {
     @Test
     public void theModuleForConfluent() throws Exception {
         try (var kafka = new ConfluentKafkaContainer(IMAGE.asCompatibleSubstituteFor("confluentinc/cp-kafka"))) {
-            kafka.withStartupTimeout(START_TIMEOUT).start();
+            kafka.withStartupTimeout(START_TIMEOUT).withStartupAttempts(START_ATTEMPTS).start();
             writeAndRead(kafka.getBootstrapServers());
         }
     }
@@ -61,7 +63,7 @@ public class MoldauTest {
     public void theOlderModuleWithZooKeeper() throws Exception {
         var image = IMAGE.asCompatibleSubstituteFor("confluentinc/cp-kafka");
         try (var kafka = new org.testcontainers.containers.KafkaContainer(image)) {
-            kafka.withStartupTimeout(START_TIMEOUT).start();
+            kafka.withStartupTimeout(START_TIMEOUT).withStartupAttempts(START_ATTEMPTS).start();
             writeAndRead(kafka.getBootstrapServers());
         }
     }
