@@ -5,6 +5,7 @@ import os
 import re
 import signal
 import subprocess
+import urllib.request
 from pathlib import Path
 
 from confluent_kafka import Producer
@@ -67,8 +68,8 @@ def moldau(*arguments):
 def test_the_examples_of_the_manual():
     resolve(kafka="127.0.0.2")
     page = (TOP / "docs/start/compose.md").read_text()
-    before, after, workflow = (dict(re.findall(r"(KAFKA_\w+): (.*)", block))
-                               for block in re.findall(r"```yaml\n(.*?)```", page, re.DOTALL))
+    before, after, registry, workflow = (dict(re.findall(r"(KAFKA_\w+): (.*)", block))
+                                         for block in re.findall(r"```yaml\n(.*?)```", page, re.DOTALL))
     with container(before):
         assert describe("kafka:29092")[1:] == ("1@kafka:29092", {})
         assert "skipped" not in log()
@@ -76,6 +77,9 @@ def test_the_examples_of_the_manual():
         assert describe("127.0.0.1:9092")[1:] == ("1@localhost:9092", {"orders": 3, "customers": 1})
         assert "compact" in moldau("topics", "describe", "customers").stdout
         round_trip({"bootstrap.servers": "kafka:29092"}, "orders", [b"one"])
+    with container(registry):
+        with urllib.request.urlopen("http://127.0.0.1:8081/subjects", timeout=scaled(60)) as response:
+            assert response.read().strip() == b"[]"
     with container(workflow, "--dir", "job"):
         assert describe("127.0.0.1:9092")[1:] == ("1@localhost:9092", {"orders": 3})
 
