@@ -174,11 +174,11 @@ static void mute(struct conn *c)
 
 /*
  * C8. A login waits too: a new cluster gets the users of initial.scram.users just before its first broker registers,
- * and clients do not try again after a refused login.
+ * and clients do not try again after a refused login. A topic would be refused for its replication factor.
  */
 static bool needs_live_broker(uint16_t key)
 {
-	return key == API_KEY_METADATA || key == KAFKA_SASL_HANDSHAKE;
+	return key == API_KEY_METADATA || key == KAFKA_SASL_HANDSHAKE || key == KAFKA_CREATE_TOPICS;
 }
 
 /* Whether the next request of the same API may begin beside it. Each would otherwise wait for a sync of its own. */

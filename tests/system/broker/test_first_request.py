@@ -1,11 +1,12 @@
 """What a client and `moldau health` are told between the opening of a broker's port and its registration."""
 import contextlib
 import shutil
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from harness import health
-from harness.cluster import preload, wait_for
+from harness.cluster import Cluster, preload, wait_for
 from harness.kafka_schema import Connection
 from harness.replicated import ReplicatedCluster
 from harness.timing import scaled
@@ -42,6 +43,23 @@ def test_the_first_metadata_response_names_the_broker(monkeypatch, tmp_path):
             broker.stop()
     finally:
         cluster.finish()
+
+
+@pytest.mark.parametrize("_attempt", range(3))
+def test_a_topic_can_be_created_by_the_first_request(_attempt):
+    cluster, topics = Cluster(workers=1), None
+    with ThreadPoolExecutor() as pool:
+        start = pool.submit(cluster.start)
+        try:
+            while not topics and not (start.done() and start.exception()):     # no pause: the moment is short
+                with contextlib.suppress(ConnectionRefusedError), Connection(cluster.bootstrap,
+                                                                             timeout=scaled(60)) as kafka:
+                    topics = kafka.call("CreateTopics", 7, timeout_ms=60000, topics=[
+                        {"name": "t", "num_partitions": 1, "replication_factor": 1}])["topics"]
+            start.result()
+        finally:
+            cluster.finish()
+    assert [(topic["error_code"], topic["error_message"]) for topic in topics] == [(0, None)]
 
 
 def test_a_replicated_topic_can_be_created_as_soon_as_a_new_cluster_lists_its_brokers(monkeypatch, tmp_path):
