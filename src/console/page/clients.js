@@ -135,7 +135,7 @@ function useView({ writes, reads, groups }) {
   const line = (verb, names) =>
     names.length > 0 &&
     m(
-      'div',
+      '.use',
       { title: names.join(', ') },
       m('span.muted', `${verb} `),
       m('bdi', names.slice(0, NAMES_SHOWN).join(', ')),

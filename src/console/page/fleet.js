@@ -3,7 +3,7 @@
 import { mskList, session, url } from './api.js';
 import { deletedClustersCard } from './backups.js';
 import { latestSample } from './charts.js';
-import { byteRate, bytes, NONE } from './format.js';
+import { byteRate, bytes, count, NONE } from './format.js';
 import { loadBrokers } from './kafka.js';
 import { isOutdated, local, query } from './state.js';
 import {
@@ -54,7 +54,7 @@ function describe({ provisioned, attached, serverless }) {
   if (!provisioned) return 'Started by moldau dev; not managed by the control plane';
   const { instanceType, clientSubnets } = provisioned.brokerNodeGroupInfo;
   const { kafkaVersion } = provisioned.currentBrokerSoftwareInfo;
-  return `${instanceType} · ${clientSubnets.length} zones · Kafka ${kafkaVersion}`;
+  return `${instanceType} · ${count(clientSubnets.length, 'zone')} · Kafka ${kafkaVersion}`;
 }
 
 /** The attached clusters that do not respond. They are asked in turn, so that many of those cannot hold up the page. */

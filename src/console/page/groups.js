@@ -264,6 +264,8 @@ function lagShareView(lag, total) {
   return m('.lag-share', m('span', text), m('div', m('.bar', { style: { width: `${percent}%` } })));
 }
 
+const topicLink = (cluster, topic) => link(topicHref(cluster, topic), topic, { class: 'topic-link', title: topic });
+
 function committedView({ committed, end }) {
   if (committed === undefined) return m('span.muted', 'No commit');
   return [number(committed), committed > end && m('div', badge('Beyond the end', 'bad'))];
@@ -271,7 +273,7 @@ function committedView({ committed, end }) {
 
 /** @returns {Column<any>[]} */
 const offsetColumns = (cluster, group) => [
-  { title: 'Topic', cell: (p) => link(topicHref(cluster, p.topic), p.topic), sortBy: (p) => p.topic, wide: true },
+  { title: 'Topic', cell: (p) => topicLink(cluster, p.topic), sortBy: (p) => p.topic },
   { title: 'Partition', cell: (p) => p.partition, numeric: true },
   { title: 'Member', cell: (p) => clipped(p.member?.client_id ?? NONE), optional: true },
   { title: 'Committed', cell: committedView, numeric: true },

@@ -121,11 +121,14 @@ async function loadFailedRecord(cluster, topic, { record, source, topicId, hasCo
 
 function openLetterDialog(cluster, group, topic, letter, onSent) {
   const { source } = letter;
+  const isPlaced = Boolean(source.topic) && source.partition >= 0;
   const copy = (data) => data && (data.text === undefined ? { hex: data.hex } : { text: data.text });
   openDialog({
     title: 'Send the record again',
     action: 'Send',
+    obstacle: () => !isPlaced && 'The letter does not name the partition of its record. Send it from its own topic.',
     body: () =>
+      isPlaced &&
       m(
         'p',
         ['The record is written to partition ', source.partition, ' of ', m('strong', source.topic), ' again. '],

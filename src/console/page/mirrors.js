@@ -5,6 +5,7 @@ import { checkbox, confirmDeletion, field, input, openDialog, textarea } from '.
 import { call } from './kafka.js';
 import { registryQuery } from './schemas.js';
 import { query } from './state.js';
+import { inConsoleTerms } from './terms.js';
 import { badge, button, card, empty, facts, icon, loaded, notice, pagedTable, table, withCode } from './ui.js';
 
 const TONES = { mirroring: 'good', promoted: 'good', copied: 'good', moved: 'good', failing: 'bad', failed: 'bad' };
@@ -108,7 +109,7 @@ const findingView = ({ severity, name, message }) =>
   m(
     'li',
     [badge(severity, severity === 'warning' ? 'busy' : 'bad'), ' ', m('strong', m('bdi', name))],
-    m('p', withCode(message)),
+    m('p', withCode(inConsoleTerms(message))),
   );
 
 /** @type {Column<any>[]} */

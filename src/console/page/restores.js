@@ -96,7 +96,7 @@ function planView(report) {
 const CLIENT_COLUMNS = [
   { title: 'Client', cell: (c) => c.client_id, wide: true },
   { title: 'Address', cell: (c) => c.address },
-  { title: 'Software', cell: (c) => c.software || 'Unknown', optional: true },
+  { title: 'Software', cell: (c) => m('.wrapped', c.software || 'Unknown'), optional: true },
 ];
 
 /** Also who uses the topic, and what stands in the way of rolling it back. */

@@ -1,6 +1,8 @@
 // The servers word their messages for the MSK API and the command. These are the console's words for the same things.
 
-/** @type {[RegExp, string][]} */
+import { timestamp } from './format.js';
+
+/** @type {[RegExp, any][]} */
 const TERMS = [
   [/^currentVersion is not .*/, 'Somebody else has just changed the cluster.'],
   [/Each subnet is a zone, so clientSubnets must all differ\./, 'The zones must all differ.'],
@@ -22,7 +24,10 @@ const TERMS = [
   [/--force goes on regardless: .*/, 'Stop the consumers and end the transactions, and then try again.'],
   [/--keep-as can give/, '"Keep the present topic as" can give'],
   [/--as can give/, '"Name of the copy" can give'],
+  [/--at with an earlier time, or --topic, brings it back\./, 'An earlier point has it.'],
+  [/ is --at (\d{13})\b/, (_, ms) => ` is that of ${timestamp(Number(ms))}`],
   [/ with --at\b/g, ''],
+  [/use --copy-access/, 'copy all with "moldau mirror alter --copy-access"'],
   [/--accept-loss\b/g, '"Accept the loss"'],
 ];
 

@@ -66,7 +66,7 @@ export function openCountDialog(cluster) {
       field(
         'Brokers',
         numberInput(values, 'brokers', { min: zones, max: BROKERS_MAX, step: zones }),
-        `There are ${now} now. The number is a multiple of the ${zones} zones.`,
+        `It has ${count(now, 'broker')} now, in ${count(zones, 'zone')}. Each zone gets equally many.`,
       ),
       m('p.muted', explain(Number(values.brokers) - now), ' Clients keep their bootstrap servers.'),
     ],
