@@ -40,8 +40,10 @@ def test_moldau_command(cluster):
     end = sum(1 for _ in cluster.moldau("consume", name, "--partition", "1", "--from-beginning",
                                         "--exit-at-end").stdout.splitlines())
     g = json.loads(cluster.moldau("groups", "describe", group, "--output", "json").stdout)[0]
-    assert g["offsets"] == [{"topic": name, "partition": 1, "committed_offset": 5, "log_end_offset": end,
-                             "lag": max(end - 5, 0), "status": "unknown", "lag_ms": None, "catch_up_ms": None}]
+    assert [row for row in g["offsets"] if row["committed_offset"] >= 0] == [
+        {"topic": name, "partition": 1, "committed_offset": 5, "log_end_offset": end, "lag": max(end - 5, 0),
+         "status": "unknown" if end >= 5 else "beyond_end", "lag_ms": None, "catch_up_ms": None}]
+    assert all(row["lag"] == row["log_end_offset"] > 0 for row in g["offsets"] if row["partition"] != 1)
     cluster.moldau("topics", "add-partitions", name, "--partitions", "5")
     wait_for("five partitions", lambda: len(json.loads(cluster.moldau(
         "topics", "describe", name, "--output", "json").stdout)[0]["partitions"]) == 5)

@@ -235,11 +235,12 @@ def test_everyday_tasks_with_and_without_permission():
         browser.open("/clusters/_dev/transactions")
         browser.see("No open transactions")
 
-        assert [(event["result"], event.get("detail")) for event in audit_events(plane, "DeleteRecords")] == [
+        deletions = [(event["result"], event.get("detail")) for event in audit_events(plane, "DeleteRecords")]
+        assert deletions == [
             ("AccessDeniedException", None),
             ("POLICY_VIOLATION", "prices/0=2"),
             ("OK", "public-orders/0=3,public-orders/1=3"),
-            ("OK", "public-orders/0=3,public-orders/1=5")]
+            ("OK", "public-orders/0=3,public-orders/1=5")], deletions
         assert [event["result"] for event in audit_events(plane, "AlterClientQuotas")] == [
             "OK", "OK", "AccessDeniedException", "OK"]
 
