@@ -164,7 +164,8 @@ static void edit_node(struct auth_state *s, struct auth_origin origin, struct by
 			s->prefix_lengths[acl.name.len / 64] |= UINT64_C(1) << acl.name.len % 64;
 	} else if (str_has_prefix(path, STR("/users/")) && auth_decode_user(value, &user)) {
 		user.origin = origin;
-		s->users = edit_records(s->users, &s->users_n, &user, RECORD_KIND(struct auth_user, compare_names), edit);
+		s->users = edit_records(s->users, &s->users_n, &user, RECORD_KIND(struct auth_user, compare_names),
+					edit);
 	} else if (str_has_prefix(path, STR("/quotas/")) && auth_decode_quota(value, &quota)) {
 		quota.origin = origin;
 		s->quotas = edit_records(s->quotas, &s->quotas_n, &quota,
@@ -252,7 +253,8 @@ bool auth_state_update(struct auth_state *s, struct bytes changes)
 
 	if (changes.len <= s->changes_bytes)
 		return true;
-	struct mp_reader r = open_copy(s, (struct bytes){ changes.p + s->changes_bytes, changes.len - s->changes_bytes });
+	struct bytes unseen = { changes.p + s->changes_bytes, changes.len - s->changes_bytes };
+	struct mp_reader r = open_copy(s, unseen);
 
 	s->changes_bytes = changes.len;
 	while (mp_ok(&r) && !mp_end(&r)) {

@@ -67,7 +67,7 @@ static const struct reason {
 /* Settings whose values nothing reads. */
 static const struct name_row {
 	const char *name, *reason;
-	const char *detail;		/* Kafka's default, which for a plugin is its own class; or a refused resource */
+	const char *detail;		/* Kafka's default or own class; of a refused setting: its resource */
 	enum conf_class class;
 	bool topic;
 	enum conf_type type;		/* 0: it is not described */

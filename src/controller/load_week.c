@@ -314,7 +314,8 @@ void load_week_release(struct load_week *week)
 		clear_day(&week->days[i]);
 }
 
-static struct day_profile describe_day(const struct load_week *week, const struct load_day *day, const struct survey *s)
+static struct day_profile describe_day(const struct load_week *week, const struct load_day *day,
+				       const struct survey *s)
 {
 	double gap = 1 - (double)day->measured_ms / (double)week->day_ms;
 

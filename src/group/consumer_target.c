@@ -244,8 +244,9 @@ static void resolve_subscription(struct subscriptions *subs, int32_t member, str
 	struct str expression = metadata->subscribed_topic_regex;
 	struct resolved_regex *r = expression.len > 0 ? resolve_regex(g, c, expression) : NULL;
 	int32_t names_n = metadata->subscribed_topic_names_n > 0 ? metadata->subscribed_topic_names_n : 0;
+	int32_t most = names_n + (r ? r->names_n : 0);
 
-	subs->lists[member].v = allocate(&subs->arena, names_n + (r ? r->names_n : 0), sizeof(struct subscribed_topic *));
+	subs->lists[member].v = allocate(&subs->arena, most, sizeof(struct subscribed_topic *));
 	resolve_names(subs, member, metadata->subscribed_topic_names, names_n);
 	if (!r)
 		return;

@@ -391,7 +391,8 @@ static int run(struct producer *p)
 		       (unsigned long long)p->sender.batches);
 	else
 		fprintf(stderr, "sent %llu record%s in %llu batch%s\n", (unsigned long long)p->sender.sent,
-			p->sender.sent == 1 ? "" : "s", (unsigned long long)p->sender.batches, p->sender.batches == 1 ? "" : "es");
+			p->sender.sent == 1 ? "" : "s", (unsigned long long)p->sender.batches,
+			p->sender.batches == 1 ? "" : "es");
 	record_input_report(&p->input);
 	if (p->aborted > 0)
 		fprintf(stderr, "left out %llu of aborted transactions\n", (unsigned long long)p->aborted);

@@ -141,7 +141,8 @@ static void on_round_response(void *ctx, const void *message)
 	const struct round_request *r = ctx;
 
 	for (int32_t i = 0; response->responses_n == 1 && i < response->responses[0].partition_responses_n; i++) {
-		const struct produce_response_partition_produce_response *a = &response->responses[0].partition_responses[i];
+		const struct produce_response_partition_produce_response *a =
+			&response->responses[0].partition_responses[i];
 
 		if (a->error_code == KAFKA_NONE && a->index >= 0 && a->index < r->s->parts)
 			r->s->queues[a->index].v[r->place].is_delivered = true;

@@ -550,7 +550,7 @@ Test(consumer_group, members_that_join_a_large_group_together_share_one_assignme
 	for (int i = 0; i < MEMBERS; i++) {
 		t.members[i] = (struct member){ .id = { 'a' + i }, .topics = 1 };
 		heartbeat(&t.members[i], false);
-		cr_assert_eq(t.members[i].epoch, t.members[0].epoch + (i > 0), "only the small group is assigned at once");
+		cr_assert_eq(t.members[i].epoch, t.members[0].epoch + (i > 0), "only a small group is prompt");
 	}
 	for (int i = 0; i < 4; i++)
 		run_round();

@@ -580,7 +580,8 @@ static bool find_place(struct part_op *p, struct str name, const struct uuid *id
 	if (p->error == KAFKA_NONE && place->part.replicas_n > 1 && replication_is_isolated(q->w, place->part.slot))
 		p->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
 	/* In Kafka, a single replica's record is readable once it is acknowledged, and clients' tests rely on that. */
-	p->commits_acks_1 = p->error == KAFKA_NONE && (place->topic.conf.sync_each_append || place->part.replicas_n == 1);
+	p->commits_acks_1 = p->error == KAFKA_NONE &&
+			    (place->topic.conf.sync_each_append || place->part.replicas_n == 1);
 	if (p->error == KAFKA_NONE && waits_for_commit(p) && too_few_replicas(place))
 		p->error = KAFKA_NOT_ENOUGH_REPLICAS;	/* trap 41 */
 	if (p->error == KAFKA_NONE && !place->topic.internal && is_volume_full(q->w)) {
