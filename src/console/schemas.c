@@ -66,6 +66,17 @@ static json_t *get_version(struct serde *serde, const json_t *input, char *why)
 	return json_pack("{s:o, s:o, s:o*}", "schema", schema, "versions", versions, "previous", older);
 }
 
+/* Who may see a schema of the cluster's own registry depends on its subjects, which are listed only by number. */
+static int32_t find_number(struct registry *registry, const char *subject, const json_t *schema)
+{
+	char ignored[SCHEMA_WHY_BYTES];
+	json_t *version = registry_look_up(registry, subject, schema, ignored);
+	int32_t number = (int32_t)record_int(version, "id");
+
+	json_decref(version);
+	return number;
+}
+
 /* Not every registry tells which subjects have a schema. */
 static json_t *get_by_id(struct serde *serde, const json_t *input, char *why)
 {
@@ -77,6 +88,9 @@ static json_t *get_by_id(struct serde *serde, const json_t *input, char *why)
 		return NULL;
 	}
 	json_t *schema = registry_get_schema(serde->registry, id, subject, why);
+
+	if (schema && subject && id.number == 0 && registry_is_own(serde->registry))
+		id.number = find_number(serde->registry, subject, schema);
 	json_t *uses = schema && id.number != 0 ? registry_list_uses(serde->registry, id.number, subject, why) : NULL;
 
 	return json_pack("{s:o, s:o*}", "schema", schema, "uses", uses);

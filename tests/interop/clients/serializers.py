@@ -1,6 +1,5 @@
 """Records that confluent-kafka's serializers write are decoded by `moldau consume`, and those that `moldau produce`
-encodes are read by its deserializers. Arguments: the command, the URL of the broker's registry, that of one with
-GUIDs, a broker."""
+encodes are read by its deserializers. Arguments: the command, the registry's URL, a broker."""
 
 import json
 import random
@@ -23,7 +22,7 @@ from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, Proto
 from confluent_kafka.serialization import DoubleSerializer, IntegerSerializer, MessageField, SerializationContext
 from google.protobuf import json_format
 
-MOLDAU, URL, URL_WITH_GUIDS, BROKER = sys.argv[1:]
+MOLDAU, URL, BROKER = sys.argv[1:]
 SCHEMAS = Path(__file__).resolve().parents[2] / "golden/schemas"
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 BY_TOPIC = {"subject.name.strategy.type": "TOPIC"}
@@ -130,7 +129,6 @@ def json_schema():
 
 def ids_in_headers():
     """A correction of the decoded text is read by the deserializer, still by the header."""
-    registry, other = SchemaRegistryClient({"url": URL_WITH_GUIDS}), ("--registry", URL_WITH_GUIDS)
     conf = {**BY_TOPIC, "schema.id.serializer": header_schema_id_serializer}
     message_type = import_module("order_pb2").Order.Line
     schema = '{"type": "record", "name": "Line", "fields": [{"name": "sku", "type": "string"}]}'
@@ -142,10 +140,10 @@ def ids_in_headers():
         producer, context = Producer({"bootstrap.servers": BROKER}), SerializationContext(topic, MessageField.VALUE, [])
         producer.produce(topic, serializer(make(sku="tea-500"), context), headers=context.headers)
         assert producer.flush(60) == 0
-        line = json.loads(moldau("consume", topic, "-o", "beginning", "-e", *other, "-f", "json"))
+        line = json.loads(moldau("consume", topic, "-o", "beginning", "-e", "-f", "json"))
         assert line["value_decoded"]["sku"] == "tea-500" and "value_schema_guid" in line, line
         line["value_decoded"]["sku"] = "coffee-250"
-        moldau("produce", topic, *other, "-f", "json", stdin=json.dumps(line))
+        moldau("produce", topic, "-f", "json", stdin=json.dumps(line))
         consumer = Consumer({"bootstrap.servers": BROKER, "group.id": topic})
         consumer.assign([TopicPartition(topic, 0, 1)])
         message = consumer.poll(60)

@@ -81,6 +81,8 @@ def test_an_access_key_reaches_only_the_subjects_of_its_topics():
             status = 403 if subject == "secret-value" else 200
             assert ask("version", subject=subject, version=0) == status
             assert ask("id", id=schema_id, subject="read-value") == status
+            guid = registry.call("GET", f"/subjects/{subject}/versions/1")["guid"]
+            assert ask("id", guid=guid, subject=subject) == status
             assert ask("encode", subject=subject, json='"x"') == status
         proposal = {"type": "AVRO", "schema": '"F"', "references": [{"name": "F", "subject": "shared", "version": 1}]}
         assert [ask("register", subject=subject, proposal=proposal) for subject in ids] == [403, 200, 403, 403]
