@@ -65,7 +65,12 @@ def test_patterns_denials_and_hosts(cluster):
         assert readable() == []
     result = cluster.moldau("acls", "add", "--allow-principal", "alice", "--cluster", "--operation", "Alter",
                             check=False)
-    assert result.returncode == 1 and "no colon" in result.stderr
+    assert result.returncode == 2 and "a principal begins with User:" in result.stderr
+    with login(cluster, "admin") as c:
+        refused, = c.call("CreateAcls", 3, creations=[
+            {"resource_type": 2, "resource_name": "teams", "resource_pattern_type": 3, "principal": "alice",
+             "host": "*", "operation": 3, "permission_type": 3}])["results"]
+    assert refused["error_code"] != 0 and "no colon" in refused["error_message"]
 
 
 def test_topics_are_created_automatically_only_with_permission(cluster):
