@@ -75,6 +75,29 @@ static json_t *render_transactions(const void *response, const json_t *call)
 	return output;
 }
 
+/* An ACL that can never match gets the reason as its member "problem". */
+static json_t *render_checked_acls(const void *response, const json_t *call)
+{
+	const struct describe_acls_response *described = response;
+	json_t *output = wire_to_json(&wire_describe_acls_response, 3, response);
+
+	(void)call;
+	for (int32_t i = 0; i < described->resources_n; i++) {
+		json_t *acls = json_object_get(json_array_get(json_object_get(output, "resources"), (size_t)i), "acls");
+
+		for (int32_t j = 0; j < described->resources[i].acls_n; j++) {
+			const struct describe_acls_response_describe_acls_resource *r = &described->resources[i];
+			const char *problem = entry_check_acl(&(struct acl){
+				r->resource_type, r->pattern_type, r->acls[j].operation, r->acls[j].permission_type,
+				.name = r->resource_name, .principal = r->acls[j].principal, .host = r->acls[j].host });
+
+			if (problem)
+				json_object_set_new(json_array_get(acls, (size_t)j), "problem", json_string(problem));
+		}
+	}
+	return output;
+}
+
 static const struct call_type call_types[] = {
 	{ READS("Metadata", METADATA, 9), .shows = TOPIC("DescribeTopic", "topics.name"), .fixed = NO_AUTO_CREATE },
 	{ READS("TopicIds", METADATA, 10), .shows = TOPIC("DescribeTopic", "topics.name"), .fixed = NO_AUTO_CREATE,
@@ -161,6 +184,7 @@ static const struct call_type call_types[] = {
 	{ WRITES("AlterUserScramCredentials", ALTER_USER_SCRAM_CREDENTIALS, 0), { CLUSTER("AlterCluster") },
 	  .fixed = NULL },
 	{ READS("DescribeAcls", DESCRIBE_ACLS, 3), { CLUSTER("DescribeCluster") }, .fixed = NULL },
+	{ READS("CheckedAcls", DESCRIBE_ACLS, 3), { CLUSTER("DescribeCluster") }, .render = render_checked_acls },
 	{ WRITES("CreateAcls", CREATE_ACLS, 3), { CLUSTER("AlterCluster") }, .fixed = NULL },
 	{ WRITES("DeleteAcls", DELETE_ACLS, 3), { CLUSTER("AlterCluster") }, .fixed = NULL },
 	{ READS("DescribeProblems", DESCRIBE_PROBLEMS, 0), { CLUSTER("DescribeCluster") },

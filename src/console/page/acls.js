@@ -32,7 +32,7 @@ const OPERATIONS_OF = { 2: [3, 4, 5, 6, 7, 8, 10, 11, 2], 3: [3, 6, 8, 2], 4: [8
 
 /** Null if the brokers have no authorizer. */
 async function loadAcls(cluster) {
-  const response = await send(cluster, 'DescribeAcls', {
+  const response = await send(cluster, 'CheckedAcls', {
     resource_type_filter: ANY,
     resource_name_filter: null,
     pattern_type_filter: ANY,
@@ -246,7 +246,26 @@ function openRemoveDialog(cluster, acl) {
 }
 
 const searchText = (acl) =>
-  [acl.principal, permissionText(acl), OPERATIONS[acl.operation], resourceText(acl), acl.host].join(' ');
+  [
+    acl.principal,
+    permissionText(acl),
+    OPERATIONS[acl.operation],
+    resourceText(acl),
+    acl.host,
+    acl.problem && 'never matches',
+  ].join(' ');
+
+/** On a list of several pages, the marked rows may be out of sight. */
+function problemsView(acls) {
+  const count = acls.filter((acl) => acl.problem).length;
+  return (
+    count > 0 &&
+    notice('busy', [
+      m('strong', count === 1 ? 'One ACL has no effect. ' : `${count} ACLs have no effect. `),
+      'Search for "never matches", add what was meant, and then remove the old ACL.',
+    ])
+  );
+}
 
 /** @param {Cluster} described */
 export function aclsView(described) {
@@ -265,9 +284,15 @@ export function aclsView(described) {
         m('span.breakable', [
           badge(permissionText(acl), acl.permission_type === ALLOW ? 'good' : 'bad'),
           ` ${OPERATIONS[acl.operation]}`,
+          acl.problem && [' ', badge('Never matches', 'busy')],
         ]),
     },
-    { title: 'Resource', cell: (acl) => m('bdi', resourceText(acl)), sortBy: resourceText, wide: true },
+    {
+      title: 'Resource',
+      cell: (acl) => [m('bdi', resourceText(acl)), acl.problem && m('.hint', `Reason: ${acl.problem}.`)],
+      sortBy: resourceText,
+      wide: true,
+    },
     { title: 'Host', cell: (acl) => acl.host, optional: true },
     { title: '', cell: (acl) => button('Remove', () => openRemoveDialog(cluster, acl), { class: 'small' }) },
   ];
@@ -286,6 +311,7 @@ export function aclsView(described) {
         ),
     ),
     result.data && opennessView(described),
+    result.data && problemsView(result.data),
     loaded(result, (acls) => {
       if (!acls)
         return empty('lock', 'ACLs are off', 'These brokers have no authorizer, so every client may do everything.');

@@ -16,6 +16,7 @@ from harness.console import Page, running
 from harness.control_plane import ControlPlane, create_request, refusal
 from harness.groups import commit
 from harness.isolated import isolated
+from harness.kafka_schema import Connection
 from harness.old_kafka import API_VERSIONS, FETCH, LIST_GROUPS, read_frame, relay_as_kafka_2_8
 from harness.replicated import ReplicatedCluster
 from harness.secured import SecuredCluster
@@ -106,6 +107,13 @@ def test_a_cluster_with_the_versions_of_kafka_2_8_in_the_browser():
         browser.sign_in()
         use_topics_records_and_groups(browser, "legacy", address)
         add_and_remove_an_acl(browser, "legacy")
+        with Connection(cluster.brokers[1].address) as connection:
+            connection.call("CreateAcls", 3, creations=[
+                {"resource_type": 2, "resource_name": "pii-*", "resource_pattern_type": 3, "principal": "User:bob",
+                 "host": "*", "operation": 3, "permission_type": 2}])
+        browser.see("One ACL has no effect")
+        browser.see("Never matches\tTopic pii-*")
+        browser.see("this * is an ordinary character")
         browser.click("Overview")
         browser.click("Detach")
         browser.submit("Detach")
