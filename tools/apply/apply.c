@@ -33,8 +33,8 @@ static const struct cli_option options[] = {
 	{ "only", true, "SECTIONS", "any of topics, access (users and quotas) and subjects, with commas" },
 	{ "allow-data-loss", true, "NAME",
 	  "this topic or subject may lose data; a final * makes a prefix; repeatable" },
-	{ "allow-open-access", false, NULL, "a topic may lose its last ACL although that opens it to everyone" },
-	{ "allow-lockout", false, NULL, "this command's own user may lose its permissions or its password" },
+	{ "allow-open-access", false, NULL, "removing a Deny, or a topic's last ACL, may grant access" },
+	{ "allow-lockout", false, NULL, "this command's own user, or all clients without ACLs, may lose access" },
 	{ "registry", true, "URL", "the schema registry, if it is not the cluster's or the profile's" },
 	CLI_COMMON
 };

@@ -9,6 +9,7 @@
 #include "tools/apply/live_read.h"
 #include "tools/apply/plan.h"
 #include "tools/records/registry_client.h"
+#include "wire/kafka_error.h"
 
 /* options: moldau-export.1 */
 static const struct cli_option options[] = {
@@ -17,6 +18,7 @@ static const struct cli_option options[] = {
 	CLI_COMMON
 };
 
+#define UNUSED_TOPIC "-moldau-export-check"
 #define EXACT_INTEGER_MAX 9e18		/* json_int_t holds every whole double below it */
 
 struct export
@@ -72,6 +74,18 @@ static void add_topic(struct export *x, const struct live_topic *topic)
 			json_object_set_new(get_member(entry, "config", json_object),
 					    make_name(x, topic->settings[i].name),
 					    make_value(x, topic->settings[i].value));
+}
+
+/* A list of all topics silently lacks those that the caller may not describe. Only the wildcard matches this name. */
+static void warn_of_hidden_topics(struct kc *k)
+{
+	struct metadata_response response;
+
+	if (kc_metadata(k, UNUSED_TOPIC, &response) != OK || response.topics_n != 1)
+		return;
+	if (response.topics->error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED)
+		cli_error("the file has only the topics that this user may describe", NULL,
+			  "For all topics, it needs Describe and DescribeConfigs on the topic '*'.");
 }
 
 /* ---- users ---- */
@@ -302,6 +316,8 @@ static int collect(struct export *x, struct kc *k, unsigned sections)
 		status = live_read_access(k, NULL, &x->live);
 	if (status != CLI_OK)
 		return status;
+	if (sections & SPEC_TOPICS)
+		warn_of_hidden_topics(k);
 	live_read_reassignments(k, &x->live);
 	for (int32_t i = 0; i < x->live.topics_n; i++)
 		if (!is_services_topic(x->live.topics[i].name))

@@ -10,8 +10,8 @@
  *   PLAN-ORDER      After any prefix of the changes, ACLs allow all that they allow both before and after the plan, and
  *                   nothing that they refuse both times. (Where resources without ACLs are open, that holds only for
  *                   resources that have ACLs both times.)
- *   PLAN-HAZARD     A change that deletes records, opens a resource to everyone or locks the caller out is listed as a
- *                   hazard. A value that is not known counts as the worst one.
+ *   PLAN-HAZARD     A change that deletes records, grants access by removing an ACL, or locks out the caller or all
+ *                   clients without ACLs is listed as a hazard. A value that is not known counts as the worst one.
  */
 #ifndef TOOLS_APPLY_PLAN_H
 #define TOOLS_APPLY_PLAN_H

@@ -105,11 +105,11 @@ static int64_t parse_limit(struct str value, int64_t if_unknown)
 	return limit < 0 ? UNLIMITED : limit;
 }
 
-static bool may_be_compacted(const struct pair *p)
+static bool may_have_policy(const struct pair *p, const char *wanted)
 {
 	struct str policy = find_value_after(p, STR("cleanup.policy"));
 
-	return policy.len < 0 || list_contains(policy, STR("compact"));
+	return policy.len < 0 || list_contains(policy, str_of(wanted));
 }
 
 static bool is_same_policy(struct str a, struct str b)
@@ -137,6 +137,11 @@ static bool is_turned_off(struct str before, struct str after)
 	return !str_is_nocase(conf_trim(before), "false") && !str_is_nocase(conf_trim(after), "true");
 }
 
+static bool is_turned_on(struct str before, struct str after)
+{
+	return !str_is_nocase(conf_trim(before), "true") && !str_is_nocase(conf_trim(after), "false");
+}
+
 /* NULL: the change of this setting deletes nothing. */
 static const char *describe_loss(const struct pair *p, struct str name, struct str before, struct str after)
 {
@@ -145,20 +150,22 @@ static const char *describe_loss(const struct pair *p, struct str name, struct s
 
 	if (str_is(name, "cleanup.policy") && !is_same_policy(before, after))
 		return describe_policy_change(before, after);
-	if (str_is(name, "retention.ms") && is_lowered)
+	if (str_is(name, "retention.ms") && is_lowered && may_have_policy(p, "delete"))
 		return pool_printf(p->plan->arena, "records older than %s ms are deleted", limit);
-	if (str_is(name, "retention.bytes") && is_lowered)
+	if (str_is(name, "retention.bytes") && is_lowered && may_have_policy(p, "delete"))
 		return pool_printf(p->plan->arena, "each partition loses its oldest records beyond %s bytes", limit);
 	if (str_is(name, "retention.paused.until.ms") && is_lowered)
 		return "retention resumes earlier, and deletes the old records of a restore";
-	if (str_is(name, "delete.retention.ms") && is_lowered && may_be_compacted(p))
+	if (str_is(name, "delete.retention.ms") && is_lowered && may_have_policy(p, "compact"))
 		return "tombstones are deleted earlier, so a slow consumer may miss them";
-	if (str_is(name, "min.compaction.lag.ms") && is_lowered && may_be_compacted(p))
+	if (str_is(name, "min.compaction.lag.ms") && is_lowered && may_have_policy(p, "compact"))
 		return "the earlier values of a key are deleted sooner";
 	if (str_is(name, "remote.storage.enable") && is_turned_off(before, after))
 		return "the records that are only in tiered storage are deleted";
 	if (str_is(name, "backup.enable") && is_turned_off(before, after))
 		return "the backup no longer has the topic's records";
+	if (str_is(name, "unclean.leader.election.enable") && is_turned_on(before, after))
+		return "a partition without an in-sync replica gets a leader that lacks committed records";
 	return NULL;
 }
 

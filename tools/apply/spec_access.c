@@ -1,4 +1,6 @@
 /* spec_access.c - reads a file's users, with their ACLs, and its quotas. See spec.h. */
+#include <ctype.h>
+
 #include "auth/acl_preset.h"
 #include "auth/entry_check.h"
 #include "base/conf.h"
@@ -225,6 +227,15 @@ void spec_read_quota(struct reader *r, const struct tree_item *item)
 
 /* ---- users ---- */
 
+static bool is_variable_name(const char *text)
+{
+	if (text[0] == '\0' || isdigit((unsigned char)text[0]))
+		return false;
+	while (isalnum((unsigned char)*text) || *text == '_')
+		text++;
+	return *text == '\0';
+}
+
 /* No error here quotes a key or a value, since either may be the password itself. */
 static void read_password(struct reader *r, const struct tree_item *field, struct spec_user *user)
 {
@@ -233,6 +244,8 @@ static void read_password(struct reader *r, const struct tree_item *field, struc
 
 		user->password_variable = field_text(r, field_find(field, "env")).p;
 		user->password_file = field_text(r, field_find(field, "file")).p;
+		if (user->password_variable && !is_variable_name(user->password_variable))
+			reader_fail(r, field->line, "env takes the name of an environment variable, without $");
 		if (user->password_variable || user->password_file || r->spec->errors.n > errors_before)
 			return;
 	}

@@ -2,6 +2,7 @@
 #include "tools/apply/spec_fields.h"
 
 #include "base/conf.h"
+#include "base/minmax.h"
 #include "base/strings.h"
 #include "base/text.h"
 
@@ -39,8 +40,15 @@ void field_refuse_key(struct reader *r, const struct tree_item *field, const cha
 {
 	const char *nearest = NULL;
 	int best = str_far(field->key);
+	int before_separator = (int)strcspn(field->key.p, ":=");
 	char all[LIST_BYTES];
 
+	/* In braces, "password:secret" is one key, and its end must not reach the log of a CI job. */
+	if (before_separator < field->key.len) {
+		reader_fail(r, field->line, "the key \"%.*s\" needs a colon and a space after it",
+			    min(before_separator, 100), field->key.p);
+		return;
+	}
 	for (int i = 0; keys[i]; i++) {
 		int distance = str_is_nocase(field->key, keys[i]) ? 0 : str_distance(field->key, str_of(keys[i]));
 

@@ -168,6 +168,23 @@ def test_a_topic_that_the_caller_cannot_see_is_not_taken_for_absent(shop):
     assert "TOPIC_AUTHORIZATION_FAILED" in shop.apply("topics: {hidden: {absent: true}}", user="outsider", status=1)
 
 
+def test_an_export_says_when_it_may_lack_topics(shop):
+    shop.apply("topics: {hidden: }")
+    for user, is_partial in ("outsider", True), ("reviewer", False):
+        result = subprocess.run([f"{BUILD}/moldau", "export", "--only", "topics", *shop.options(user)], text=True,
+                                capture_output=True, check=True)
+        assert ("hidden" not in result.stdout) == ("only the topics that" in result.stderr) == is_partial
+
+
+def test_a_deny_that_was_added_by_hand_is_not_undone(shop):
+    text = "users: {leaked: {consume: 'pii-*'}}"
+    shop.apply(text)
+    shop.run("acls", "add", "--deny-principal", "User:leaked", "--operation", "All", "--topic", "*")
+    assert "needs --allow-open-access" in shop.apply(text, status=1)
+    assert shop.export()["users"]["leaked"]["acls"] == [{"deny": ["All"], "topic": "*"}]
+    shop.apply(text, "--allow-open-access")
+
+
 def test_a_password_is_stored_again_where_it_cannot_be_compared(shop):
     shop.apply("users: {rotated: {password: {env: FIRST}}}")
     result = shop.cluster.command("ADMIN", shop.cluster.admin_properties, "apply", "-", env=SECRETS,
@@ -248,6 +265,7 @@ subjects:
     assert apply().startswith(plan)
     assert "compatibility FULL -> the default" in plan and "a-value: schema version 1 -> order.avsc" in plan
     assert versions() == {"a-value": 2, "money": 2}
+    assert "cannot read" in shop.apply("subjects: {a-value: {absent: true}}", "--dry-run", user="outsider", status=1)
     exported = shop.run("export", "--only", "subjects")
     assert shop.apply(exported, "--dry-run", "--exit-code") == "No changes.\n"
     assert shop.apply(exported, "--dry-run", "--exit-code", user="reviewer") == "No changes.\n"
@@ -323,6 +341,8 @@ def test_where_topics_without_acls_are_open():
         cluster.start()
         granted = apply("topics: {pii: }\nusers: {app: {consume: pii}}")
         assert granted.returncode == 1 and "User:ANONYMOUS, which loses Alter on the topic pii" in granted.stdout
+        closing = apply("users: {plan: {acls: [{allow: Describe, topic: '*'}]}}")
+        assert closing.returncode == 1 and "Topic * matches every name" in closing.stdout
         assert apply("users: {app: {consume: pii}}").returncode == 0
         revoked = apply("users: {app: }")
         assert revoked.returncode == 1 and "Topic pii loses its last ACL" in revoked.stdout
@@ -357,7 +377,7 @@ def kill_during(command, rng):
 def test_random_files_and_kills_leave_the_last_file(shop, tmp_path):
     seed = int(os.getenv("APPLY_SEED", "1"))
     rng, state, path, kills = random.Random(seed), declared.State(), tmp_path / "file.json", 0
-    arguments = ["apply", path, "--allow-data-loss", "r-*"]
+    arguments = ["apply", path, "--allow-data-loss", "r-*", "--allow-open-access"]
     for turn in range(ROUNDS):
         file = declared.make_file(rng, state)
         path.write_text(json.dumps(file))

@@ -101,6 +101,8 @@ Test(apply, a_mistake_is_an_error_with_its_line)
 		{ "users:\n  a:\n    password: hunter2\n", 3, "does not belong" },
 		{ "users:\n  a:\n    password: {hunter2}\n", 3, "does not belong" },
 		{ "users:\n  a:\n    password: !env hunter2\n", 3, "tags" },
+		{ "users:\n  a: {password:hunter2}\n", 2, "colon and a space" },
+		{ "users:\n  a:\n    password: {env: $hunter2}\n", 3, "without $" },
 		{ "users:\n  a:\n    acls: [{deny: Read}]\n", 3, "needs a topic" },
 		{ "users:\n  a:\n    acls: [{deny: [], topic: t}]\n", 3, "one operation" },
 		{ "users:\n  a:\n    acls: [{deny: Raed, topic: t}]\n", 3, "unknown operation" },
@@ -165,6 +167,11 @@ Test(apply, settings_that_delete_records_are_hazards)
 		{ "cleanup.policy: compact, delete.retention.ms: 9", "cleanup.policy: compact, delete.retention.ms: 8",
 		  true, 1, 1 },
 		{ "delete.retention.ms: 9", "delete.retention.ms: 8", true, 1, 0 },
+		{ "cleanup.policy: compact", "cleanup.policy: compact, retention.ms: 1", true, 1, 0 },
+		{ "cleanup.policy: 'compact,delete'", "cleanup.policy: 'compact,delete', retention.ms: 1", true, 1, 1 },
+		{ "", "unclean.leader.election.enable: true", true, 1, 1 },
+		{ "unclean.leader.election.enable: false", "", false, 1, 1 },
+		{ "unclean.leader.election.enable: true", "", false, 1, 0 },
 		{ "remote.storage.enable: true", "", true, 1, 1 },
 		{ "", "backup.enable: false", true, 1, 1 },
 		{ "retention.paused.until.ms: 99, leader.replication.throttled.replicas: '*'", "", true, 0, 0 },
@@ -192,6 +199,7 @@ Test(apply, settings_that_delete_records_are_hazards)
 }
 
 #define ADMIN "{acls: [{allow: All, cluster: true, topic: '*'}]}"
+#define DENY(topic) "acls: [{deny: Read, topic: " topic "}]"
 
 Test(apply, lockout_and_open_access_are_hazards)
 {
@@ -211,7 +219,18 @@ Test(apply, lockout_and_open_access_are_hazards)
 		{ "", "b: {consume: t}", false, true, -1 },
 		{ "", "b: {consume: t}", true, true, HAZARD_LOCKOUT },
 		{ "", "b: {consume: t}", true, false, HAZARD_LOCKOUT },
-		{ "", "b: {consume: t}, ci: " ADMIN, true, true, -1 },
+		{ "", "b: {consume: t}, ci: {acls: [{allow: All, topic: t}]}", true, true, -1 },
+		{ "", "ci: " ADMIN, true, true, HAZARD_LOCKOUT },
+		{ "", "ci: " ADMIN, false, true, -1 },
+		{ "ci: " ADMIN, "b: {consume: '*'}", true, true, -1 },
+		{ "", "b: {groups: '*'}", true, true, HAZARD_LOCKOUT },
+		{ "b: {consume: '*', " DENY("t") "}", "b: {consume: '*'}", false, true, HAZARD_OPEN_ACCESS },
+		{ "b: {consume: '*', " DENY("t") "}", "b: {}", false, true, -1 },
+		{ "b: {consume: '*', " DENY("t") "}", "b: {consume: '*', " DENY("'t*'") "}", false, true, -1 },
+		{ "b: {consume: '*', " DENY("'t*', pattern: literal") "}", "b: {consume: '*'}", false, true, -1 },
+		{ "b: {consume: t, " DENY("t, host: 10.0.0.0/8") "}",
+		  "b: {consume: t, " DENY("t, host: 10.0.0.0/9") "}", false, true, HAZARD_OPEN_ACCESS },
+		{ "b: {consume: t}, '*': {" DENY("'t*'") "}", "'*': {consume: u}", false, true, HAZARD_OPEN_ACCESS },
 		{ "b: {consume: t}", "b: {}", true, true, HAZARD_OPEN_ACCESS },
 		{ "b: {consume: 't*'}, c: {consume: t}", "b: {}", true, true, HAZARD_OPEN_ACCESS },
 		{ "b: {consume: t}, c: {consume: 't*'}", "b: {}", true, true, -1 },
@@ -228,6 +247,19 @@ Test(apply, lockout_and_open_access_are_hazards)
 		cr_expect_eq(plan.hazards_n > 0 ? (int)plan.hazards->kind : -1, cases[i].hazard, "%s -> %s",
 			     cases[i].before, cases[i].after);
 	}
+}
+
+Test(apply, where_resources_are_open_the_first_and_the_last_acl_are_reported)
+{
+	struct live *live = make_live("users: {b: {groups: old}}");
+
+	live->is_open = true;
+	struct plan plan = make_plan(live, "topics: {new: }\nusers: {b: {consume: shared, groups: g}, "
+					   "ci: {acls: [{allow: All, topic: new}]}}");
+
+	cr_assert(plan.hazards_n == 0 && plan.warnings.n == 2);
+	cr_expect(strstr(plan.warnings.v[0].text, "Group old loses its last ACL"));
+	cr_expect(strstr(plan.warnings.v[1].text, "Topic shared gets its first ACL"));
 }
 
 /* ---- seeded ACLs ---- */
@@ -304,7 +336,12 @@ Test(apply, every_interruption_is_safe_and_can_be_resumed)
 		const char *file = make_random_file(&rng);
 		const struct plan plan = make_plan(live, file);
 		uint32_t before = list_access(live), after = list_access(make_changes(&plan, plan.changes_n));
+		int32_t additions = 0;
 
+		while (additions < plan.changes_n && plan.changes[additions].kind == CHANGE_ADD_ACL)
+			additions++;
+		if (after & ~before & ~list_access(make_changes(&plan, additions)))
+			cr_assert_gt(plan.hazards_n, 0, "PLAN-HAZARD: seed %d grants by a removal", (int)seed);
 		for (int32_t n = 0; n <= plan.changes_n; n++) {
 			struct live *between = make_changes(&plan, n);
 			uint32_t access = list_access(between);
