@@ -20,7 +20,8 @@ static const struct role_calls roles[] = {
 	  fetcher_drain, NULL, NULL },
 	{ "tier", PROC_TIER, PROC_TIER, tier_start, tier_wake, tier_drain, tier_reload, tier_peer },
 	{ "mirror", PROC_MIRROR, PROC_MIRROR, mirror_start, mirror_wake, mirror_drain, NULL, mirror_peer },
-	{ "registry", PROC_REGISTRY, PROC_REGISTRY, registry_start, registry_wake, registry_drain, NULL, registry_peer },
+	{ "registry", PROC_REGISTRY, PROC_REGISTRY, registry_start, registry_wake, registry_drain, NULL,
+	  registry_peer },
 	{ "worker", 0, PROC_WORKERS_MAX - 1, worker_start, worker_wake, worker_drain, NULL, NULL },
 };
 

@@ -59,7 +59,8 @@ Test(registry, a_subject_belongs_to_the_topic_before_its_last_dash)
 
 Test(registry, the_text_in_a_record_is_what_jansson_reads)
 {
-	static const char *const pieces[] = { "a", "\"", "\\", "\n", "\x01", "/", "é", "\xf0\x9f\x98\x80", "}", "\\u0041" };
+	static const char *const pieces[] = { "a", "\"", "\\", "\n", "\x01", "/", "é",
+					      "\xf0\x9f\x98\x80", "}", "\\u0041" };
 	const struct str key = STR("{\"keytype\":\"SCHEMA\",\"subject\":\"s\",\"version\":1}");
 	struct registry_bed bed;
 	struct rng rng;
@@ -76,7 +77,8 @@ Test(registry, the_text_in_a_record_is_what_jansson_reads)
 		json_t *object = json_pack("{s{ss} ss si}", "other", "schema", "inner", "schema", room, "id", 1);
 
 		buf_init(&value, 1024);
-		json_put(&value, object, (seed & 1 ? JSON_ENSURE_ASCII | JSON_ESCAPE_SLASH : 0) | JSON_INDENT(seed % 3));
+		json_put(&value, object,
+			 (seed & 1 ? JSON_ENSURE_ASCII | JSON_ESCAPE_SLASH : 0) | JSON_INDENT(seed % 3));
 		bed_append(&bed, bytes_of_str(key), bytes_of_buf(&value));
 		cr_assert_str_eq(registry_find_schema(bed.view.state, 1)->content.text.p, room, "seed %lu", seed);
 		buf_release(&value);
@@ -162,7 +164,8 @@ static void register_randomly(struct trial *t, const char *subject)
 
 static void request_randomly(struct trial *t)
 {
-	static const char *const levels[] = { "{\"compatibility\":\"NONE\"}", "{\"compatibility\":\"FULL_TRANSITIVE\"}" };
+	static const char *const levels[] = { "{\"compatibility\":\"NONE\"}",
+					      "{\"compatibility\":\"FULL_TRANSITIVE\"}" };
 	const char *permanent = rng_below(&t->rng, 2) ? "?permanent=true" : "";
 	char subject[8], target[64];
 	uint32_t kind = rng_below(&t->rng, 10);
