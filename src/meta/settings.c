@@ -165,6 +165,7 @@ static void limit_future_default(const struct meta *m, const struct conf *c, int
 	text_i64(&t, kafka_rule_limit_future_ms(presented_ms, newest_ms, retention_ms));
 }
 
+/* A default that depends on the topic must also be listed in has_common_default() of admin/config.c. */
 bool meta_topic_value(const struct meta *m, const struct conf *c, int32_t node, struct str topic, int32_t rf,
 		      const struct conf_def *d, char *ret, enum meta_source *ret_source)
 {

@@ -88,11 +88,24 @@ static int told(const struct conf_def *d, struct meta_value *v, int n)
 	return k;
 }
 
+/* Whether it is the same for all topics that do not set it. meta_topic_value() adapts two defaults to the topic. */
+static bool has_common_default(const struct meta_conf *own, const struct conf_def *d)
+{
+	for (uint32_t i = 0; own && i < own->kv_n; i++)
+		if (strcmp(own->kv[i * 2], d->name) == 0)
+			return false;
+	if (strcmp(d->name, "min.insync.replicas") == 0)
+		return false;
+	return strcmp(d->name, "message.timestamp.after.max.ms") != 0;
+}
+
+/* Resolving a default is most of the work, so `defaults` keeps each one for the next topic. NULL: not resolved yet. */
 static void describe_topic(struct control *x, const struct describe_configs_request *q,
-			   const struct describe_configs_request_describe_configs_resource *r,
+			   const struct describe_configs_request_describe_configs_resource *r, const shown_t **defaults,
 			   struct describe_configs_response_describe_configs_result *a)
 {
 	const struct meta_topic *t = meta_topic(x->m, r->resource_name);
+	const struct meta_conf *own = t ? meta_conf(x->m, "topics", r->resource_name) : NULL;
 	struct meta_value v[META_CHAIN_MAX];
 	char room[META_VALUE_MAX];
 	enum meta_source src;
@@ -109,6 +122,14 @@ static void describe_topic(struct control *x, const struct describe_configs_requ
 
 		if (!wanted(r, d->name))
 			continue;
+		bool is_common = has_common_default(own, d);
+
+		if (is_common && defaults[i]) {
+			a->configs[a->configs_n++] = *defaults[i];
+			continue;
+		}
+		if (is_common)
+			defaults[i] = &a->configs[a->configs_n];
 		int n = meta_topic_chain(x->m, x->conf, x->node, r->resource_name, d, v);
 		n = told(d, v, n);
 		bool set = meta_topic_value(x->m, x->conf, x->node, r->resource_name, t->parts[0].replicas.n, d,
@@ -314,7 +335,7 @@ static void describe_subscription(struct control *x, const struct describe_confi
 }
 
 static void describe(struct control *x, const struct describe_configs_request *q,
-		     const struct describe_configs_request_describe_configs_resource *r,
+		     const struct describe_configs_request_describe_configs_resource *r, const shown_t **topic_defaults,
 		     struct describe_configs_response_describe_configs_result *a)
 {
 	wire_init(&wire_describe_configs_response_describe_configs_result, a);
@@ -325,7 +346,7 @@ static void describe(struct control *x, const struct describe_configs_request *q
 	if (control_full(x) || x->answer_bytes > described_bytes_max(x)) {
 		a->error_code = refuse_rest(&a->error_message);
 	} else if (a->resource_type == RESOURCE_TOPIC) {
-		describe_topic(x, q, r, a);
+		describe_topic(x, q, r, topic_defaults, a);
 	} else if (a->resource_type == RESOURCE_BROKER) {
 		describe_broker(x, q, r, a);
 	} else if (a->resource_type == RESOURCE_GROUP) {
@@ -357,6 +378,9 @@ static void begin_describe(struct control *x, const struct describe_configs_requ
 bool control_describe_some(struct control *x, const struct describe_configs_request *q,
 			   struct describe_configs_response *res)
 {
+	/* The metadata may change between two calls. */
+	const shown_t **topic_defaults = (const shown_t **)control_alloc(x, conf_topic_defs_n, sizeof(const shown_t *));
+
 	if (x->described == 0)
 		begin_describe(x, q, res);
 	for (int32_t k = 0; k < DESCRIBED_AT_ONCE && x->described < q->resources_n; k++) {
@@ -365,7 +389,7 @@ bool control_describe_some(struct control *x, const struct describe_configs_requ
 		if (first != i && x->answer_bytes + x->size[first] <= described_bytes_max(x))
 			res->results[i] = res->results[first];
 		else
-			describe(x, q, &q->resources[i], &res->results[i]);
+			describe(x, q, &q->resources[i], topic_defaults, &res->results[i]);
 		if (first == i && wire_size(&wire_describe_configs_response_describe_configs_result, x->version,
 					    &res->results[i], &x->size[i]) != OK)
 			x->size[i] = 0;		/* the whole answer will fail, and say so */

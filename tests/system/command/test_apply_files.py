@@ -14,8 +14,11 @@ import pytest
 from harness import declared, manual, secured
 from harness.authorization_table import USERS
 from harness.cluster import BUILD, Cluster, free_port, wait_for
+from harness.console import running
 from harness.control_plane import ControlPlane
 from harness.isolated import isolated
+from harness.kafka_schema import Connection
+from harness.replicated import ReplicatedCluster
 from harness.timing import scaled
 
 SCRAM_MODULE = "org.apache.kafka.common.security.scram.ScramLoginModule required"
@@ -290,6 +293,24 @@ def test_many_acls_are_removed_in_few_requests(shop):
     assert [[acl["resource_name"] for acl in r["matching_acls"]] for r in results] == [[g] for g in groups[500:]]
     shop.apply("users: {many: }")
     assert "many" not in shop.export()["users"]
+
+
+def test_topics_are_described_together_as_they_are_alone():
+    """The broker resolves a default once for a request, but two of them depend on the topic."""
+    topics = {"d-plain": {"replication-factor": 1}, "d-wide": {"replication-factor": 3},
+              "d-short": {"config": {"retention.ms": 7200000, "cleanup.policy": "compact,delete"}}, "d-last": {}}
+    with running(ReplicatedCluster(3, plaintext=True, settings={"kafka.version": "3.9"})) as cluster:
+        cluster.moldau("apply", "-", stdin=json.dumps({"topics": topics}))
+        with Connection(cluster.brokers[1].address) as connection:
+            def describe(names):
+                return connection.call("DescribeConfigs", 4, include_synonyms=True, resources=[
+                    {"resource_type": 2, "resource_name": name, "configuration_keys": None}
+                    for name in names])["results"]
+
+            together = describe(topics)
+            assert together == [describe([name])[0] for name in topics]
+    for setting in "min.insync.replicas", "message.timestamp.after.max.ms", "cleanup.policy":
+        assert len({c["value"] for r in together for c in r["configs"] if c["name"] == setting}) == 2, setting
 
 
 def test_the_json_schema_has_the_readers_keys(shop):
