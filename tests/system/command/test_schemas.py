@@ -17,9 +17,11 @@ from harness.x509 import LOOPBACK, make_certificate
 def served():
     registry = OwnRegistry()
     cluster = Cluster(*registry.options, workers=1).start()
-    registry.ids = registry.add_orders()
-    yield cluster, registry
-    cluster.finish()
+    try:
+        registry.ids = registry.add_orders()
+        yield cluster, registry
+    finally:
+        cluster.finish()
 
 
 @pytest.fixture

@@ -22,8 +22,8 @@ ON = "clusters", "configure", "shop", "--set", "schema.registry.enable=true"
 
 
 def find_url(plane):
-    lines = dict(line.split(None, 1) for line in moldau(plane, "clusters", "describe", "shop").splitlines() if " " in line)
-    return lines.get("registry")
+    lines = moldau(plane, "clusters", "describe", "shop").splitlines()
+    return next((line.split()[1] for line in lines if line.startswith("registry ")), None)
 
 
 def get(plane, path, login=None):
@@ -54,8 +54,8 @@ def test_a_secured_cluster_serves_https_and_the_command_needs_only_its_kafka_log
             {"Effect": "Allow", "Action": "kafka-cluster:*Data", "Resource": "arn:aws:kafka:*:*:topic/*/*/orders"}])
         login = {"AWS_ACCESS_KEY_ID": key["accessKeyId"], "AWS_SECRET_ACCESS_KEY": key["secretAccessKey"]}
         assert schemas("list", **login).stdout.split() == ["SUBJECT", "orders-value"]
-        for refused in ("show", "salaries-value"), ("register", "salaries-value", "name.avsc"), ("delete", "orders-value"):
-            assert "denies access" in schemas(*refused, **login).stderr
+        for refused in "show salaries-value", "register salaries-value name.avsc", "delete orders-value":
+            assert "denies access" in schemas(*refused.split(), **login).stderr
 
         with pytest.raises(urllib.error.HTTPError, match="401"):
             get(plane, "/subjects")
