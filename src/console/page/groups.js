@@ -264,7 +264,7 @@ function lagShareView(lag, total) {
   return m('.lag-share', m('span', text), m('div', m('.bar', { style: { width: `${percent}%` } })));
 }
 
-const topicLink = (cluster, topic) => link(topicHref(cluster, topic), topic, { class: 'topic-link', title: topic });
+const topicLink = (cluster, topic) => link(topicHref(cluster, topic), topic, { class: 'shrinks', title: topic });
 
 function committedView({ committed, end }) {
   if (committed === undefined) return m('span.muted', 'No commit');
@@ -275,7 +275,11 @@ function committedView({ committed, end }) {
 const offsetColumns = (cluster, group) => [
   { title: 'Topic', cell: (p) => topicLink(cluster, p.topic), sortBy: (p) => p.topic },
   { title: 'Partition', cell: (p) => p.partition, numeric: true },
-  { title: 'Member', cell: (p) => clipped(p.member?.client_id ?? NONE), optional: true },
+  {
+    title: 'Member',
+    cell: ({ member }) => (member ? m('.shrinks', { title: member.client_id }, member.client_id) : NONE),
+    optional: true,
+  },
   { title: 'Committed', cell: committedView, numeric: true },
   { title: 'End offset', cell: (p) => number(p.end), numeric: true, optional: true },
   { title: 'Lag', cell: describeLag, sortBy: (p) => p.lag || 0, numeric: true },

@@ -499,8 +499,10 @@ export async function describeGroups(cluster, groups) {
   return described.map((group) => {
     addUnreadPartitions(group, rangesByTopic);
     for (const p of group.partitions) {
-      const { start, end, gaps } = rangesByKey.get(partitionKey(p)) ?? { start: 0, end: p.committed ?? 0 };
+      const { start, end, gaps } = rangesByKey.get(partitionKey(p)) ?? {};
       Object.assign(p, { end, gaps });
+      // A task of Kafka Streams also names partitions that only some of its topics have.
+      if (p.committed === undefined && !rangesByKey.has(partitionKey(p))) p.lag = 0;
       p.lag ??= countFrom(p, p.committed ?? start);
       p.isLagBound = p.committed === undefined && p.lag > 0;
     }

@@ -35,7 +35,8 @@ def test_describe_lists_partitions_without_a_commit_in_which_records_wait(cluste
     produce(cluster, "partly", *({"value": "x", "partition": n % 3} for n in range(60)))
     commit(cluster.bootstrap, "partial", "partly", {0: 6, 1: 500})
     offsets = describe(cluster, "partial")["partial"]["offsets"]
-    assert [(o["partition"], o["committed_offset"], o["lag"]) for o in offsets] == [(0, 6, 14), (1, 500, 0), (2, -1, 20)]
+    assert [(o["partition"], o["committed_offset"], o["lag"]) for o in offsets] == [
+        (0, 6, 14), (1, 500, 0), (2, -1, 20)]
     assert offsets[1]["status"] == "beyond_end"
 
 
@@ -53,7 +54,8 @@ def test_the_letters_of_spring_and_connect_are_listed_and_sent_again(cluster):
                "exception.class.name": "DataException"}
     produce(cluster, "sales-dlt",
             {"key": "a", "value": "1", "headers": spring_headers("kafka_dlt-", "billing", 17)},
-            {"key": "b", "value": "2", "headers": [*spring_headers("kafka_", "billing", 18), ("retry_topic-attempts", "")]},
+            {"key": "b", "value": "2",
+             "headers": [*spring_headers("kafka_", "billing", 18), ("retry_topic-attempts", "")]},
             {"key": "c", "value": "3", "headers": spring_headers("kafka_dlt-", "others", 19)},
             {"key": "d", "value": "4", "headers": {f"__connect.errors.{k}": v for k, v in connect.items()}},
             {"key": "e", "value": "without headers"})

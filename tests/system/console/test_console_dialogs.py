@@ -160,7 +160,8 @@ def test_changes_of_a_cluster_warn_and_use_the_words_of_the_form():
 def test_a_restore_has_the_warnings_of_the_command():
     with ControlPlane() as plane, Browser(plane) as browser:
         shop = fill(launch(plane, "create", "shop", *SMALL, "--backup", "1s"))
-        consumer = Consumer({"bootstrap.servers": shop.bootstrap(), "group.id": "live", "auto.offset.reset": "earliest"})
+        consumer = Consumer({"bootstrap.servers": shop.bootstrap(), "group.id": "live",
+                             "auto.offset.reset": "earliest"})
         consumer.subscribe(["orders"])
         consumer.commit(wait_for("a record", lambda: consumer.poll(0.2), 60), asynchronous=False)
         wait_backed_up(shop)

@@ -42,7 +42,8 @@ class Tour:
             time.sleep(0.3)  # charts resize themselves
             self.overflows += [(name, size, found) for found in self.browser.script(FIND_OVERFLOW, size == "phone")]
             if directory := os.getenv("CONSOLE_SCREENSHOTS"):
-                self.browser.driver.save_screenshot(f"{directory}/{size}-{self.count:03}-{re.sub(r'[^a-z]+', '-', name)}.png")
+                slug = re.sub(r"[^a-z]+", "-", name)
+                self.browser.driver.save_screenshot(f"{directory}/{size}-{self.count:03}-{slug}.png")
         self.browser.resize(*SIZES["laptop"])
 
     def visit(self, path, text, *buttons):

@@ -125,7 +125,8 @@ def list_topics(browser):
 def list_transactions(browser):
     odd = begin_transaction_with_nul_in_its_id()
     browser.click("Transactions")
-    see_rows(browser, (0, 1, 3, 4), [[f"public{MARKUP}", "Ongoing", "15 min", "public-orders: partition 1\nsecret: partition 0"],
+    see_rows(browser, (0, 1, 3, 4), [[f"public{MARKUP}", "Ongoing", "15 min",
+                                      "public-orders: partition 1\nsecret: partition 0"],
                                      ["private", "Ongoing", "15 min", "secret: partition 0"],
                                      ["private\0id", "Ongoing", "–", "–"]])
     assert all(row[2].endswith(("ms", " s", "min")) for row in browser.rows()[:2])
@@ -237,10 +238,11 @@ def test_everyday_tasks_with_and_without_permission():
 
         deletions = [(event["result"], event.get("detail")) for event in audit_events(plane, "DeleteRecords")]
         assert deletions == [
-            ("AccessDeniedException", None),
             ("POLICY_VIOLATION", "prices/0=2"),
             ("OK", "public-orders/0=3,public-orders/1=3"),
             ("OK", "public-orders/0=3,public-orders/1=5")], deletions
+        # That is the first request which needs the permission to delete.
+        assert "AccessDeniedException" in [event["result"] for event in audit_events(plane, "TakeRestorePoint")]
         assert [event["result"] for event in audit_events(plane, "AlterClientQuotas")] == [
             "OK", "OK", "AccessDeniedException", "OK"]
 
