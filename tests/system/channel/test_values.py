@@ -95,3 +95,17 @@ def test_a_good_record_without_a_column_waits_or_becomes_a_letter_for_later(clus
     assert "redelivery_refusal" not in channel.start().wait_status(
         "it has delivered the letter again", lambda status: status.get("redelivery_token") == "again")
     assert count_own_values(lake, "fixed") == {"n": 2, "n__double": 1}
+
+
+def test_without_a_registry_the_channel_waits_and_says_why(lake, channels):
+    plain = Cluster(workers=1).start()
+    try:
+        plain.moldau("topics", "create", "unknown")
+        produce(plain.bootstrap, "unknown", [framed(1, b"\2")])
+        settings = lake.storage_settings() | lake.catalog_settings("db.unknown") | {"value.converter": "schema"}
+        channel = channels(plain.bootstrap, "unknown", settings)
+        problem = channel.wait_problem()
+        assert problem["code"] == "registry_unavailable" and "schema.registry.url is not set" in str(problem)
+        channel.stop()
+    finally:
+        plain.finish()
