@@ -3,6 +3,7 @@
 #include <yaml.h>
 
 #include "base/assert.h"
+#include "base/strings.h"
 #include "tools/apply/yaml_tree.h"
 
 #define BYTES_PER_WEIGHT 64
@@ -67,11 +68,16 @@ static const char *add_merged(struct builder *b, const struct tree_item *merge, 
 static const char *complete_mapping(struct builder *b, struct tree *mapping)
 {
 	struct candidate *v = NULL;
-	int32_t n = 0;
+	int32_t n = 0, merges = 0;
 
 	for (int32_t i = 0; i < mapping->items_n; i++) {
 		const char *problem = NULL;
 
+		merges += mapping->items[i].is_merge;
+		if (merges > 1) {
+			b->line = mapping->items[i].line;
+			return "a mapping has one << at most; write <<: [*a, *b], where a key of *a hides that of *b";
+		}
 		if (mapping->items[i].is_merge)
 			problem = add_merged(b, &mapping->items[i], &v, &n);
 		else
@@ -150,7 +156,7 @@ static const char *add_scalar(struct builder *b, const yaml_event_t *event)
 		return "a value contains a zero byte";
 	if (is_plain && strstr(text.p, NO_BREAK_SPACE))
 		return "this line has a no-break space; replace it with an ordinary one";
-	if (is_plain && (text.len == 0 || str_is(text, "~") || str_is(text, "null")))
+	if (is_plain && (text.len == 0 || str_is(text, "~") || str_is_nocase(text, "null")))
 		node->kind = TREE_NULL;
 	node->is_plain = is_plain;
 	node->text = pool_copy(b->arena, text);

@@ -92,6 +92,8 @@ Test(apply, a_mistake_is_an_error_with_its_line)
 		{ "```yaml\ntopics:\n", 1, "Markdown" },
 		{ "topics:\n\ta:\n", 2, "tab" },
 		{ "topics:\n  a:\n  b:\n  a:\n", 4, "already on line 2" },
+		{ "users:\n  a:\n    <<: {consume: b}\n    <<: {consume: c}\n", 4, "one << at most" },
+		{ "users:\n  a:\n    consume: [NULL]\n", 3, "list of names" },
 		{ "topics:\n  a:\n---\ntopics:\n  a:\n", 5, "also declared at f:2" },
 		{ "topics:\n  a: {absent: true, partitions: 1}\n", 2, "no other keys" },
 		{ "topics:\n  a: {absent: yes}\n", 2, "true or false" },
