@@ -40,9 +40,11 @@ void field_refuse_key(struct reader *r, const struct tree_item *field, const cha
 {
 	const char *nearest = NULL;
 	int best = str_far(field->key);
-	int before_separator = (int)strcspn(field->key.p, ":=");
+	int before_separator = 0;
 	char all[LIST_BYTES];
 
+	while (before_separator < field->key.len && !strchr(":=", field->key.p[before_separator]))
+		before_separator++;
 	/* In braces, "password:secret" is one key, and its end must not reach the log of a CI job. */
 	if (before_separator < field->key.len) {
 		reader_fail(r, field->line, "the key \"%.*s\" needs a colon and a space after it",
