@@ -276,7 +276,7 @@ bool load_profiles_differ(const double *a, const double *b, uint32_t brokers_n)
 
 struct day_profile {
 	double *measured;
-	double most;			/* the factor by which a peak in the time that was not measured would raise it */
+	double most;			/* the factor by which a peak in its gaps would raise it */
 };
 
 /*
