@@ -223,7 +223,9 @@ string print_enum(printer &p, const pb::EnumDescriptorProto &type)
 	string body = print_reserved(p, type, true) + print_statements(list_options(p, type));
 
 	/* The first value is the default, so it stays first. */
-	for (int i : order(p, type.value_size(), [&](int at) { return std::pair(at > 0, type.value(at).number()); }))
+	auto rank = [&](int at) { return std::make_pair(at > 0, type.value(at).number()); };
+
+	for (int i : order(p, type.value_size(), rank))
 		body += type.value(i).name() + " = " + to_string(type.value(i).number()) +
 			print_brackets(list_options(p, type.value(i))) + ";\n";
 	return "enum " + type.name() + " {\n" + indent(body) + "}\n";
