@@ -172,7 +172,8 @@ static void on_turn(struct loop_timer *timer)
 	if (now_us - p->reviewed_us >= REVIEW_US)
 		review(p, now_us);
 	registry_reader_advance(p);
-	registry_requests_advance(p);
+	bool has_seen_all = registry_requests_advance(p);
+
 	registry_reader_advance(p);		/* for the barriers that requests have just asked for */
 	publish_gauges(p);
 	if (p->stop_us != 0 && (p->requests_n == 0 || now_us > p->stop_us)) {
@@ -183,6 +184,8 @@ static void on_turn(struct loop_timer *timer)
 	bool is_busy = p->requests_n > 0 || (p->place.exists && p->place.leader >= 0 && !p->reader.is_fetching);
 
 	p->env->loop->calls->timer_set(p->env->loop, timer, is_busy ? BUSY_TURN_US : REVIEW_US);
+	if (!has_seen_all)
+		registry_schedule(p);
 }
 
 void registry_wake(struct role_env *env)

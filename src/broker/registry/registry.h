@@ -165,7 +165,8 @@ void registry_writer_release(struct registry_process *p);
 void registry_writer_note_ledger(struct registry_process *p, int64_t token);
 
 /* requests.c */
-void registry_requests_advance(struct registry_process *p);
+/* False: the turn was too short for all of them. */
+bool registry_requests_advance(struct registry_process *p);
 /* False: too much is unfinished, and the request has got its response. */
 bool registry_requests_admit(struct registry_process *p, const struct registry_input *input,
 			     struct registry_reply reply);

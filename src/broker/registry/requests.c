@@ -22,6 +22,8 @@
 #define HELD_BYTES_MAX (UINT64_C(64) << 20)
 #define TIMEOUT_US 20000000		/* below the timeouts of Confluent's clients */
 #define STALE_AFTER_US 3000000
+#define TURN_US 10000
+#define ANONYMOUS "User:ANONYMOUS"
 #define BUSY_MESSAGE "The registry has too many unfinished requests. Try again."
 
 enum stage { AWAITS_LOG, ASKING, AWAITS_WRITER, WRITING, ANSWERED, FINISHED };
@@ -302,7 +304,7 @@ static void advance_request(struct registry_request *r, uint64_t now_us)
 		decide(r);
 }
 
-void registry_requests_advance(struct registry_process *p)
+bool registry_requests_advance(struct registry_process *p)
 {
 	struct registry_request **at = &p->requests;
 	uint64_t now_us = registry_now_us(p);
@@ -313,6 +315,9 @@ void registry_requests_advance(struct registry_process *p)
 	while (*at) {
 		struct registry_request *r = *at;
 
+		/* One barrier can release thousands of long listings, and lookups by id must get in between them. */
+		if (registry_now_us(p) - now_us > TURN_US)
+			return false;
 		advance_request(r, now_us);
 		if (r->stage != FINISHED) {
 			at = &r->next;
@@ -324,6 +329,7 @@ void registry_requests_advance(struct registry_process *p)
 		free_request(r);
 	}
 	p->requests_end = at;
+	return true;
 }
 
 /* ---- arriving ---- */
