@@ -68,6 +68,9 @@ static bool is_complete(const struct registry_ledger *ledger, const struct regis
  * A margin alone would give two recoveries from the same restore point the same ids. The clock sets them apart if
  * fewer than one schema a second was registered in between. The offsets that are known to be lost do so otherwise,
  * since every id has used at least one.
+ *
+ * For days after a jump, the margin ends above the clock. Whole margins are then added to the clock, so that it still
+ * counts.
  */
 int64_t registry_next_id(const struct registry_ledger *ledger, const struct registry_history *history)
 {
@@ -75,7 +78,8 @@ int64_t registry_next_id(const struct registry_ledger *ledger, const struct regi
 		return ledger->next_id;
 	int64_t above_margin = max(ledger->next_id, history->seen_next_id) + REGISTRY_ID_MARGIN;
 	int64_t by_clock = min(history->now_ms / 1000 - CLOCK_START_S, CLOCK_IDS_MAX);
+	int64_t margins = (max(above_margin - by_clock, (int64_t)0) + REGISTRY_ID_MARGIN - 1) / REGISTRY_ID_MARGIN;
 	int64_t lost_offsets = max(history->offset_floor - (ledger->offset + 1), (int64_t)0) % FLOOR_MARGIN;
 
-	return max(above_margin, by_clock) + min(lost_offsets, (int64_t)REGISTRY_ID_MARGIN);
+	return by_clock + margins * REGISTRY_ID_MARGIN + min(lost_offsets, (int64_t)REGISTRY_ID_MARGIN);
 }

@@ -34,7 +34,7 @@ struct registry_ledger {
 struct registry_history {		/* what the cluster's metadata says about the log */
 	char name[REGISTRY_HISTORY_BYTES];	/* differs in every copy of the topic */
 	uint32_t promotion;		/* differs after each promotion of a mirror; 0: none is recorded */
-	bool has_predecessor;		/* an earlier topic may have had the name */
+	bool has_predecessor;		/* records may carry the ids of another topic of this name */
 	int64_t offset_floor;		/* docs/internals/offset-floors.md */
 	int64_t seen_next_id;		/* the highest that this process has read, also in logs that are gone */
 	int64_t now_ms;

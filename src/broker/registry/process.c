@@ -79,6 +79,24 @@ static struct registry_place find_place(const struct image *image)
 	};
 }
 
+/*
+ * A mirror may have left _schemas out, and a restore point may be older than that topic. Records or clients then have
+ * the ids of a registry of which nothing is known here.
+ */
+static bool has_copied_topic(const struct image *image)
+{
+	struct image_topic topic;
+
+	for (uint32_t i = 0; i < image_topics(image); i++) {
+		image_topic_at(image, i, &topic);
+		if (topic.mirror.state != MIRROR_TOPIC_NONE)
+			return true;
+		if (topic.origin.first_epoch > 0 && !topic.origin.is_created)
+			return true;
+	}
+	return false;
+}
+
 /* Whether what was read of one may be missing in the other. */
 static bool is_another_log(const struct registry_place *a, const struct registry_place *b)
 {
@@ -113,6 +131,9 @@ static void follow_image(struct registry_process *p)
 	p->place = place;
 	if (is_another_log(&old, &place))
 		registry_reader_reset(p);
+	/* Only the first batch depends on it, and the search reads every topic. */
+	if (place.exists && p->reader.state->ledger.offset < 0)
+		p->place.history.has_predecessor |= has_copied_topic(image);
 }
 
 /* ---- health and metrics ---- */

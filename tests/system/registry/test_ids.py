@@ -128,6 +128,47 @@ def test_the_same_after_a_promotion(replicated):
     check_ids(kept + lost + acknowledged)
 
 
+def test_the_same_after_a_failback(replicated, tmp_path):
+    primary, standby = (replicated(brokers=1, settings=listeners()) for _ in range(2))
+    kept = register_some(primary, "kept")
+    mirror, back = Mirror(standby, "m"), Mirror(primary, "m")
+    mirror.command("create", "--source-config", source_config(standby, librdkafka(primary.bootstrap)))
+    mirror.wait_copied("_schemas", list_offset(primary, "_schemas", -1))
+    mirror.command("promote")
+    lost = register_some(primary, "lost")
+    kept += register_some(standby, "moved")
+    back.command("create", "--source-config", source_config(primary, librdkafka(standby.bootstrap)), "--adopt")
+    wait_for("it waits for consent", lambda: back.partition("_schemas")["own_end"] > 0)
+    back.json("set-aside", "--to", str(tmp_path / "aside"))
+    wait_for("the copy", lambda: Registry(primary.brokers[1]).call("GET", "/subjects/moved-value/versions/3")[0] == 200)
+    back.command("promote")
+    lost += register_some(standby, "late")
+    primary.brokers[1].kill_role("registry")        # which forgets the ids that were set aside
+    kept += register_some(primary, "returned")
+    check_none_lost(primary, kept)
+    check_ids(kept + lost)
+
+
+def test_the_records_of_a_mirror_without_the_topic_meet_no_other_schema(replicated):
+    source, target = (replicated(brokers=1, settings=listeners()) for _ in range(2))
+    source.create_topic("orders")
+    given = register_some(source, "orders")
+    Mirror(target, "m").command("create", "--source-config", source_config(target, librdkafka(source.bootstrap)),
+                                "--topics", "orders")
+    check_ids(given + register_some(target, "own"))
+
+
+def test_a_restore_to_before_the_first_schema_gives_new_ids(tiered):  # noqa: F811
+    old = tiered(settings=FAST | listeners())
+    old.create_topic("orders")
+    point = make_point(old)
+    lost = register_some(old, "lost")
+    destroy(old)
+    new = beside(tiered, old, settings=listeners())
+    new.moldau("restore", "--force", "--at", point)
+    check_ids(lost + register_some(new, "s"))
+
+
 def test_two_restores_to_one_point_give_different_ids(tiered):  # noqa: F811
     cluster = tiered(settings=FAST | listeners())
     kept = register_some(cluster, "kept")

@@ -31,7 +31,7 @@ Test(registry, ids_continue_only_in_a_complete_log)
 	for (int i = 1; i < 5; i++)
 		cr_assert_geq(registry_next_id(&ledger, &changed[i]), 8 + REGISTRY_ID_MARGIN, "%d", i);
 	foreign.has_foreign_tail = true;
-	cr_assert_eq(registry_next_id(&foreign, &history), 8 + REGISTRY_ID_MARGIN);
+	cr_assert_eq(registry_next_id(&foreign, &history), 2 * REGISTRY_ID_MARGIN);
 }
 
 Test(registry, an_empty_log_begins_at_one_unless_it_replaces_another)
@@ -39,6 +39,21 @@ Test(registry, an_empty_log_begins_at_one_unless_it_replaces_another)
 	cr_assert_eq(registry_next_id(&REGISTRY_EMPTY_LEDGER, &(struct registry_history){ 0 }), 1);
 	cr_assert_gt(registry_next_id(&REGISTRY_EMPTY_LEDGER, &(struct registry_history){ .has_predecessor = true }),
 		     REGISTRY_ID_MARGIN);
+}
+
+/* The first of them has jumped too, so the ledger is not behind the clock. */
+Test(registry, two_recoveries_from_one_point_differ_also_soon_after_a_third)
+{
+	struct registry_history recovered = { .name = "second", .now_ms = history.now_ms + INT64_C(40000000000) };
+	struct registry_ledger jumped = ledger;
+
+	jumped.next_id = registry_next_id(&ledger, &recovered);
+	recovered.now_ms += 3600000;
+	int64_t first = registry_next_id(&jumped, &recovered);
+
+	recovered.now_ms += 600000;
+	cr_assert_geq(first, jumped.next_id + REGISTRY_ID_MARGIN);
+	cr_assert_eq(registry_next_id(&jumped, &recovered), first + 600);
 }
 
 Test(registry, a_clock_that_is_far_ahead_leaves_ids)
