@@ -244,6 +244,33 @@ static void on_request(void *ctx, const struct http_request *request, struct htt
 	buf_release(&name);
 }
 
+/* Whether anybody on the internet could own the name. Containers reach their host by a name under .internal. */
+static bool is_public_name(struct str host)
+{
+	struct ip_address unused;
+	struct str label = STR("");
+
+	if (host.len <= 0 || !memchr(host.p, '.', (size_t)host.len) || ip_address_parse(host, &unused))
+		return false;
+	while (host.len > 0)
+		label = str_next_field(&host, '.');
+	return !str_is_nocase(label, "internal") && !str_is_nocase(label, "localhost");
+}
+
+/* A web page can make its own name resolve to loopback (DNS rebinding). The browser then lets it send anything. */
+static void on_loopback_request(void *ctx, const struct http_request *request, struct http_exchange *exchange)
+{
+	const char *name = http_find_header(request, "Host");
+	struct registry_host *host = ctx;
+
+	if (name && is_public_name(address_split(str_of(name)).host))
+		registry_refuse(host->env->role, (struct registry_reply){ send_response, exchange }, REGISTRY_FORBIDDEN,
+				"On loopback without TLS, the registry is not served under a public name. Use localhost "
+				"in the URL, or in the Host header of your proxy.");
+	else
+		on_request(ctx, request, exchange);
+}
+
 static bool open_tls(struct registry_host *host)
 {
 	struct listener_security *l = &host->tls_listener;
@@ -272,6 +299,16 @@ bool registry_host_open(struct registry_host *host, struct role_env *env, struct
 	return !has_listener(env->conf, true) || open_tls(host);
 }
 
+/* A confined process cannot resolve names. */
+static bool is_plain_loopback(const struct registry_listener *listener)
+{
+	struct str host = address_split(str_of(listener->address)).host;
+
+	if (listener->tls)
+		return false;
+	return str_is(host, "localhost") || str_is(host, "::1") || str_has_prefix(host, STR("127."));
+}
+
 void registry_host_listen(struct registry_host *host)
 {
 	struct registry_listener listeners[HOST_REGISTRY_MAX];
@@ -280,8 +317,9 @@ void registry_host_listen(struct registry_host *host)
 
 	for (int i = 0; i < n; i++) {
 		struct tls_os *tls = listeners[i].tls ? (struct tls_os *)host->tls : NULL;
+		http_handler *handler = is_plain_loopback(&listeners[i]) ? on_loopback_request : on_request;
 
-		must(http_server_start_with_limit(host->loop, FD_REGISTRY + i, tls, REGISTRY_BODY_BYTES_MAX, on_request,
+		must(http_server_start_with_limit(host->loop, FD_REGISTRY + i, tls, REGISTRY_BODY_BYTES_MAX, handler,
 						  host) == OK);
 	}
 }

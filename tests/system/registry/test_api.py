@@ -86,6 +86,13 @@ def test_a_web_page_cannot_post_to_it(registry):
     assert registry.send("POST", "/subjects/page/versions", body, {"Content-Type": f"{MEDIA_TYPE}; a=b"})[0] == 200
 
 
+def test_a_web_page_cannot_reach_it_by_dns_rebinding(registry):
+    for host in "page.test:8081", "localhost.page.test", "127.0.0.1.page.test:8081", "page.internal.test", "page.test.":
+        assert registry.send("GET", "/subjects", None, {"Host": host})[0] == 403, host
+    for host in "LOCALHOST:8081", "[::1]:8081", "10.0.2.2:8081", "schema-registry:8081", "host.docker.internal:8081":
+        assert registry.send("GET", "/subjects", None, {"Host": host})[0] == 200, host
+
+
 @pytest.mark.parametrize(("level", "accepted"), [
     ("NONE", "adds removes adds_again removes_again"),
     ("BACKWARD", "removes adds_again removes_again"),
