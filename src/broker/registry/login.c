@@ -312,7 +312,8 @@ static void check_password(struct registry_process *p, struct str encoded, const
 	struct login *l = open_login(p, SASL_PLAIN, input, reply);
 	int32_t len = base64_decode(BASE64_STANDARD, encoded, decoded, sizeof decoded);
 	struct str password = { (const char *)decoded, len };
-	struct str name = str_next_field(&password, ':');
+	/* Without a colon, the name would include the password, and a failed login's name is logged. */
+	struct str name = len > 0 && memchr(decoded, ':', (size_t)len) ? str_next_field(&password, ':') : STR("");
 
 	memcpy(l->hash, hash, sizeof hash);
 	buf_init(&message, MESSAGE_BYTES_MAX);

@@ -1,4 +1,5 @@
 """Who may use the schema registry, and for what."""
+import base64
 import contextlib
 import json
 import socket
@@ -44,6 +45,8 @@ def test_nobody_gets_in_without_a_valid_login(cluster, root):
     for authorization in (None, basic("root", "wrong"), basic("nobody", PASSWORD), basic("", ""), "Basic !!!", "Basic",
                           "Bearer a.b.c", "Bearer abc", "Digest x"):
         assert log_in(cluster, authorization).error("GET", "/subjects") == 401
+    assert log_in(cluster, "Basic " + base64.b64encode(b"root s3cret").decode()).error("GET", "/subjects") == 401
+    assert "s3cret" not in cluster.log()
     assert "principal=User:nobody address=127.0.0.1 action=Login resource=SchemaRegistry" in cluster.log()
 
 
