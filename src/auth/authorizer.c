@@ -6,6 +6,7 @@
 #include "base/conf.h"
 #include "base/strings.h"
 #include "base/text.h"
+#include "wire/topic_name.h"
 
 #define ARN_MAX (2 * AUTH_NAME_MAX)
 #define BIT(operation) (1 << (operation))
@@ -81,6 +82,20 @@ static struct verdict judge(const struct auth_state *s, const struct identity *w
 static bool is_granted(const struct authorizer *a, struct verdict v)
 {
 	return !v.denied && (v.allowed || (!v.has_acls && a->allow_if_no_acl));
+}
+
+/*
+ * _schemas has the schemas of all topics. If allow.everyone.if.no.acl.found left it open, anybody could read and
+ * replace those of a topic with ACLs. It can still be described, so that a mirror reports it instead of missing it.
+ */
+static bool is_closed_by_other_topics(const struct authorizer *a, enum acl_operation operation,
+				      enum acl_resource resource, struct str name)
+{
+	if (!a->has_registry || resource != ACL_TOPIC || !str_is(name, TOPIC_SCHEMAS))
+		return false;
+	if (operation == ACL_DESCRIBE || operation == ACL_DESCRIBE_CONFIGS)
+		return false;
+	return a->state->acls_n > 0 && a->state->acls[0].resource == ACL_TOPIC;	/* those are sorted first */
 }
 
 /* ---- IAM ---- */
@@ -219,7 +234,10 @@ bool authorizer_allows(const struct authorizer *a, const struct identity *who, e
 		return policy_permits(a, who, operation, resource, name);
 	if (!a->acls || who->super_user)
 		return true;
-	return is_granted(a, judge(a->state, who, operation, resource, name, true));
+	struct verdict verdict = judge(a->state, who, operation, resource, name, true);
+
+	verdict.has_acls |= is_closed_by_other_topics(a, operation, resource, name);
+	return is_granted(a, verdict);
 }
 
 bool authorizer_has_deny_acl(const struct authorizer *a, const struct identity *who, enum acl_operation operation,

@@ -42,6 +42,7 @@ struct authorizer {
 	bool allow_if_no_acl;
 	struct str cluster_arn;		/* arn:aws:kafka:REGION:ACCOUNT:cluster/NAME/UUID; null: no IAM */
 	struct clock *clock;		/* for the conditions of policies */
+	bool has_registry;		/* the broker serves a schema registry from _schemas */
 };
 
 bool authorizer_allows(const struct authorizer *a, const struct identity *who, enum acl_operation operation,
