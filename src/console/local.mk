@@ -7,7 +7,7 @@ src_console_libconsole_a_SOURCES = %D%/access.c %D%/access.h %D%/assets.h %D%/co
 	%D%/signed_calls.c %D%/signed_calls.h %D%/source.c %D%/source.h %D%/summary.c %D%/summary.h \
 	%D%/traffic.c %D%/traffic.h
 src_console_libconsole_a_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS)
-CONSOLE_LIBS = src/console/libconsole.a $(CONTROL_LIBS) src/wire/libcodec.a $(CODEC_LIBS) src/wire/libwire.a $(BASE_LIBS)
+CONSOLE_LIBS = src/console/libconsole.a src/registry/libaccess.a $(CONTROL_LIBS) src/wire/libcodec.a $(CODEC_LIBS) src/wire/libwire.a $(BASE_LIBS)
 
 # The page is served as it is written: ES modules, without a bundler. tsc only checks them.
 CONSOLE_PAGE = $(srcdir)/%D%/page/index.html $(srcdir)/%D%/page/logo.svg $(srcdir)/%D%/page/style.css \

@@ -12,6 +12,7 @@
 #include "control/security/audit.h"
 #include "control/store/records.h"
 #include "json/wire_json.h"
+#include "registry/access.h"
 #include "schema/primitive.h"
 
 #define DESCRIBE_ACTION "kafka-cluster:DescribeCluster"
@@ -156,37 +157,28 @@ static void run_call(void *ctx, struct serde *serde)
 
 /* ---- permissions ---- */
 
-/* A subject belongs to the topic before its last dash. Without a dash, it counts as a topic of its own name. */
-static struct str find_topic(const char *subject)
+static bool key_allows(void *access, enum acl_operation operation, struct str topic)
 {
-	const char *dash = strrchr(subject, '-');
-
-	return dash ? (struct str){ subject, (int32_t)(dash - subject) } : str_of(subject);
+	return access_allows_name(access, operation == ACL_READ ? &read_rule : &write_rule, topic);
 }
 
-static bool may_write(const struct access *access, const char *subject)
+/* By the registry's own rules, on the name that the registry will use. The operation is ACL_READ or ACL_WRITE. */
+static bool may(struct access *access, enum acl_operation operation, const char *subject)
 {
-	return access_allows_name(access, &write_rule, find_topic(subject));
-}
+	const struct registry_caller caller = { .allows = key_allows, .ctx = access };
 
-static bool may_read(const struct access *access, const char *subject)
-{
-	if (!strchr(subject, '-') || may_write(access, subject))
-		return true;
-	if (access_allows_name(access, &read_rule, find_topic(subject)))
-		return true;
-	return access_allows_name(access, &read_rule, STR("_schemas"));
+	return registry_allows(&caller, operation, registry_without_default_context(subject));
 }
 
 /* Removes the names, or the objects with a `subject`, that the key may not read. */
-static void keep_readable(const struct access *access, json_t *holder, const char *member)
+static void keep_readable(struct access *access, json_t *holder, const char *member)
 {
 	json_t *kept = json_array(), *element;
 	size_t i;
 
 	json_array_foreach(json_object_get(holder, member), i, element)
-		if (may_read(access, json_is_string(element) ? json_string_value(element) :
-							       record_text(element, "subject")))
+		if (may(access, ACL_READ,
+			json_is_string(element) ? json_string_value(element) : record_text(element, "subject")))
 			json_array_append(kept, element);
 	json_object_set_new(holder, member, kept);
 }
@@ -203,7 +195,7 @@ static bool filter_output(struct schema_call *call)
 }
 
 /* The first subject of the call that the key may not use, or NULL. */
-static const char *find_forbidden_subject(const struct schema_call *call)
+static const char *find_forbidden_subject(struct schema_call *call)
 {
 	const char *subject = record_text(call->input, "subject");
 	json_t *reference;
@@ -212,11 +204,11 @@ static const char *find_forbidden_subject(const struct schema_call *call)
 	if (call->run == list_subjects || call->run == get_by_id)
 		return NULL;
 	if (call->run != register_version)
-		return may_read(&call->access, subject) ? NULL : subject;
-	if (!may_write(&call->access, subject))
+		return may(&call->access, ACL_READ, subject) ? NULL : subject;
+	if (!may(&call->access, ACL_WRITE, subject))
 		return subject;
 	json_array_foreach(record_get(call->input, "proposal.references"), i, reference)
-		if (!may_read(&call->access, record_text(reference, "subject")))
+		if (!may(&call->access, ACL_READ, record_text(reference, "subject")))
 			return record_text(reference, "subject");
 	return NULL;
 }

@@ -2,8 +2,14 @@
 #include "registry/access.h"
 
 #include "base/mem.h"
+#include "base/strings.h"
 #include "base/vector.h"
 #include "wire/topic_name.h"
+
+const char *registry_without_default_context(const char *subject)
+{
+	return str_has_prefix(str_of(subject), STR(":.:")) ? subject + strlen(":.:") : subject;
+}
 
 static bool is_shared(const char *subject)
 {
@@ -27,7 +33,7 @@ bool registry_allows(const struct registry_caller *caller, enum acl_operation op
 
 	if (operation != ACL_READ)
 		return caller->allows(caller->ctx, operation, topic);
-	if (!subject || is_shared(subject))
+	if (!subject || (is_shared(subject) && !caller->is_anonymous))
 		return true;
 	if (caller->allows(caller->ctx, ACL_READ, topic) || caller->allows(caller->ctx, ACL_WRITE, topic))
 		return true;

@@ -14,8 +14,11 @@
 struct registry_caller {
 	bool (*allows)(void *ctx, enum acl_operation operation, struct str topic);
 	void *ctx;
+	bool is_anonymous;		/* it is no user, so a shared subject needs a permission too */
 };
 
+/* ":.:NAME" is another spelling of NAME. The functions below take the result. */
+const char *registry_without_default_context(const char *subject);
 /* The topic whose ACLs apply. subject NULL: the whole registry. */
 struct str registry_topic_of(const char *subject);
 /* ACL_READ is also granted by Write on the topic, and by Read on _schemas. */

@@ -90,10 +90,8 @@ static bool has_control_character(const char *text)
 
 static bool read_subject(struct registry_call *call, struct str encoded)
 {
-	const char *name = call_decode(call, encoded);
+	const char *name = registry_without_default_context(call_decode(call, encoded));
 
-	if (name && str_has_prefix(str_of(name), STR(":.:")))	/* the default context */
-		name += strlen(":.:");
 	if (!name || !name[0] || strlen(name) > REGISTRY_SUBJECT_BYTES_MAX || has_control_character(name))
 		return registry_call_fail(call, REGISTRY_INVALID_SUBJECT,
 					  "A subject is 1 to %d bytes of UTF-8 without control characters.",

@@ -9,6 +9,7 @@
 #include "base/strings.h"
 #include "base/utf8.h"
 #include "base/vector.h"
+#include "registry/access.h"
 #include "schema/json_text.h"
 
 #define SETTING_BYTES 1024
@@ -192,8 +193,7 @@ json_t *registry_copy_references(const json_t *given)
 			json_decref(copy);
 			return NULL;
 		}
-		if (str_has_prefix(str_of(subject), STR(":.:")))	/* the default context */
-			subject += strlen(":.:");
+		subject = registry_without_default_context(subject);
 		json_array_append_new(copy, json_pack("{ss ss sI}", "name", name, "subject", subject, "version",
 						      version));
 	}

@@ -77,12 +77,16 @@ void registry_refuse(struct registry_process *p, struct registry_reply reply, en
 
 /* ---- ending ---- */
 
-static void audit(struct registry_request *r, const char *result)
+static struct str principal_of(const struct registry_request *r)
 {
 	struct str principal = security_principal_of(r->identity);
 
-	registry_audit(r->process, &(struct registry_event){ principal.len > 0 ? principal : STR("User:ANONYMOUS"),
-							     r->peer, r->call->action, r->call->subject,
+	return principal.len > 0 ? principal : STR(ANONYMOUS);
+}
+
+static void audit(struct registry_request *r, const char *result)
+{
+	registry_audit(r->process, &(struct registry_event){ principal_of(r), r->peer, r->call->action, r->call->subject,
 							     r->call->detail, result });
 }
 
@@ -373,7 +377,7 @@ void registry_serve(struct registry_process *p, struct bytes identity, const str
 	(void)snprintf(r->peer, sizeof r->peer, "%s", input->peer ? input->peer : "");
 	buf_init(&r->result, SCHEMA_PAYLOAD_BYTES_MAX);
 	r->call = registry_call_new(input->method, input->target, checked.body,
-				    (struct registry_caller){ caller_allows, r },
+				    (struct registry_caller){ caller_allows, r, str_is(principal_of(r), ANONYMOUS) },
 				    (int64_t)(rng_next(&p->env->rng) >> 12) + 1);
 	if (registry_call_is_malformed(r->call))
 		respond(r);

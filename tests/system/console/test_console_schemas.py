@@ -92,6 +92,17 @@ def test_an_access_key_reaches_only_the_subjects_of_its_topics():
         assert registry.call("GET", "/subjects/written-value/versions") == [1, 2]
         assert "RegisterSchema" in Path(f"{plane.dir}/audit.log").read_text()
 
+        # The registry takes ":.:" for the default context, and drops it.
+        key = plane.create_key("denied", [allow("*", "*"), allow("*", topics + "secret") | {"Effect": "Deny"},
+                                          allow("*", topics + "_schemas") | {"Effect": "Deny"}])
+        assert page.sign_in(accessKeyId=key["accessKeyId"], secretAccessKey=key["secretAccessKey"]) == 200
+        assert ask("version", subject=":.:read-value", version=0) == 200 and "schema" in page.body
+        for subject in "secret-value", ":.:secret-value":
+            assert ask("version", subject=subject, version=0) == 403
+            assert ask("register", subject=subject, proposal={"type": "AVRO", "schema": '"int"'}) == 403
+            proposal["references"][0]["subject"] = subject
+            assert ask("register", subject="written-value", proposal=proposal) == 403
+
 
 @isolated
 def test_the_registry_of_an_attached_cluster_is_found():

@@ -8,7 +8,7 @@ import pytest
 
 from harness import secured
 from harness.broker_registry import Registry, basic, listeners, record
-from harness.cluster import wait_for
+from harness.cluster import BUILD, run, wait_for
 from harness.timing import scaled
 
 PASSWORD = "a:long password"
@@ -146,6 +146,33 @@ def test_a_reference_is_read_with_its_schema_and_opens_nothing_else(cluster, roo
     assert consumer.error("GET", "/subjects/places-value/versions/2") == 40301
     assert consumer.get("/subjects/Shared/versions") == [1]
     assert author.error("POST", "/subjects/Shared/versions", {"schema": record("a", "b?", name="Shared")}) == 40301
+
+
+def test_an_anonymous_kafka_connection_reads_no_shared_subject(cluster, root):
+    root.register("Common", record("a", name="Common"))
+    command = [f"{BUILD}/moldau", "schemas", "list", "--bootstrap", cluster.brokers[1].address]
+    assert "Common" not in run(*command)
+    allow(cluster, "ANONYMOUS", "Read", "Common")
+    assert "Common" in run(*command)
+
+
+def test_allow_everyone_does_not_open_the_schemas_of_a_topic_with_acls():
+    for cluster in secured.serve(settings=listeners() | {"allow.everyone.if.no.acl.found": "true"}):
+        stranger = user(cluster, "stranger")
+        stranger.ok("PUT", "/config", {"compatibility": "FULL"})
+        number = user(cluster, "owner", closed="Write").register("closed-value", record("secret"))
+        assert stranger.register("open-value", record("a")) > number
+        assert stranger.get("/subjects") == ["open-value"]
+        assert stranger.error("GET", f"/schemas/ids/{number}") == 40301
+        assert stranger.error("PUT", "/config", {"compatibility": "NONE"}) == 40301
+        for command in ("produce", "_schemas", "--key", "k"), ("consume", "_schemas", "--last", "9"):
+            result = cluster.command("TLS", cluster.properties("stranger", {
+                "security.protocol": "SSL", "ssl.truststore.location": cluster.ca.certificate,
+                "ssl.keystore.location": cluster.ca.issue("stranger", "/OU=Services/CN=stranger")}),
+                *command, stdin="v\n")
+            assert result.returncode != 0 and "authoriz" in result.stderr.lower(), result
+        allow(cluster, "stranger", "Read", "_schemas")
+        assert stranger.get("/subjects") == ["closed-value", "open-value"]
 
 
 def test_choosing_an_id_takes_a_permission_on_the_whole_registry(cluster):

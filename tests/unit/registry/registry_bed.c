@@ -127,7 +127,7 @@ static void commit(struct registry_bed *bed, struct registry_call *call)
 struct registry_call *bed_call(struct registry_bed *bed, const char *method, const char *target, struct str body)
 {
 	struct registry_call *call =
-		registry_call_new(method, target, body, (struct registry_caller){ allow_all, NULL }, bed->end + 1);
+		registry_call_new(method, target, body, (struct registry_caller){ .allows = allow_all }, bed->end + 1);
 
 	if (registry_call_is_malformed(call))
 		return call;
