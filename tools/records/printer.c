@@ -197,8 +197,11 @@ static bool add_filter(struct printer *p, enum record_part part, const char *tex
 		return true;
 	filter->pattern = pcre2_compile((PCRE2_SPTR)pattern, PCRE2_ZERO_TERMINATED, PCRE2_DOLLAR_ENDONLY, &error, &at,
 					NULL);
-	if (filter->pattern)
+	if (filter->pattern) {
+		/* Where this fails, as without executable memory, the interpreter runs the pattern. */
+		(void)pcre2_jit_compile(filter->pattern, PCRE2_JIT_COMPLETE);
 		return true;
+	}
 	pcre2_get_error_message(error, why, sizeof why);
 	cli_error("a filter is not a valid regular expression", pattern, (const char *)why);
 	return false;
@@ -333,6 +336,9 @@ static enum verdict match_bytes(struct printer *p, const struct pattern_filter *
 	PCRE2_SPTR subject = text.len > 0 ? text.p : (PCRE2_SPTR)"";
 	int found = pcre2_match(filter->pattern, subject, (size_t)text.len, 0, 0, p->match, NULL);
 
+	/* Compiled code has a stack of 32 KiB, which a repeated group can fill in a long record. */
+	if (found == PCRE2_ERROR_JIT_STACKLIMIT)
+		found = pcre2_match(filter->pattern, subject, (size_t)text.len, 0, PCRE2_NO_JIT, p->match, NULL);
 	if (found >= 0 || found == PCRE2_ERROR_NOMATCH)
 		return found >= 0 ? ACCEPTED : REJECTED;
 	(void)snprintf(p->unsearched_why, sizeof p->unsearched_why, "the regular expression takes too long");

@@ -204,6 +204,11 @@ def test_a_search_finds_what_json_escapes(cluster):
     assert r.returncode == 1 and "takes too long" in r.stderr
 
 
+def test_a_repeated_group_matches_a_long_record(cluster):
+    topic = new_topic(cluster, [b"ab" * 20_000 + b"!"])
+    assert dump(cluster, topic, "--match-value", "^(a|b)*!", "-f", "%o").stdout == "0"
+
+
 # ---- output ----
 
 
