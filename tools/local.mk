@@ -2,7 +2,7 @@ bin_PROGRAMS += moldau
 moldau_SOURCES = %D%/main.c %D%/cli.c %D%/cli.h %D%/kclient.c %D%/kclient.h %D%/route.c %D%/route.h %D%/admin/topics.c \
 	%D%/dev/dev.c %D%/dev/dev_launcher.c %D%/dev/dev_launcher.h %D%/dev/dev_probe.c %D%/dev/dev_probe.h \
 	%D%/log/log_repair.c %D%/log/log_repair.h \
-	%D%/admin/groups_consumer.c %D%/admin/transactions.c %D%/admin/transactions.h %D%/admin/transactions_producers.c \
+	%D%/admin/groups_load.c %D%/admin/transactions.c %D%/admin/transactions.h %D%/admin/transactions_producers.c \
 	%D%/admin/groups.c %D%/admin/groups.h %D%/admin/groups_reset.c %D%/records/member.c %D%/records/member.h %D%/records/produce.c %D%/records/sender.c %D%/records/sender.h %D%/records/consume.c %D%/log/logdump.c %D%/quorum/quorum.c %D%/quorum/quorum.h %D%/quorum/quorum_admin.c %D%/quorum/quorum_certs.c
 moldau_SOURCES += %D%/printable.c %D%/printable.h %D%/control/access_keys.c %D%/control/clusters_security.c
 moldau_SOURCES += %D%/control/iam_command.c %D%/control/iam_command.h %D%/control/roles.c %D%/control/ca.c
@@ -13,7 +13,7 @@ moldau_SOURCES += %D%/admin/read_back.c %D%/admin/read_back.h %D%/control/cluste
 	%D%/control/clusters_safeguards.c
 moldau_SOURCES += %D%/control/clusters_attach.c %D%/control/console.c %D%/control/console_server.c \
 	%D%/control/console_server.h
-moldau_SOURCES += %D%/debug/bundle.c
+moldau_SOURCES += %D%/debug/bundle.c %D%/topic_list.c %D%/topic_list.h
 KAFKA_VARIABLES = %D%/dev/variables/jaas_file.c %D%/dev/variables/jaas_file.h %D%/dev/variables/listeners.c \
 	%D%/dev/variables/sasl.c %D%/dev/variables/tls.c %D%/dev/variables/topics.c %D%/dev/variables/translation.c \
 	%D%/dev/variables/translation.h %D%/dev/variables/variables.c %D%/dev/variables/variables.h

@@ -2,12 +2,15 @@
 #include "route.h"
 
 #include <poll.h>
+#include <stdlib.h>
 
 #include "wire/kafka_error.h"
 
 #define NEW_TOPIC_ATTEMPTS 10		/* about a second, for a topic to reach all brokers */
 #define AWAIT_PAUSE_MS 20
 #define LIST_OFFSETS_VERSION_WITH_TIERS 11	/* it knows the timestamps down to -6 */
+#define LIST_OFFSETS_VERSION_WITH_TAGS 6
+#define LIST_OFFSETS_PAGE 2000		/* partitions */
 #define FETCH_VERSION_WITH_TAGS 12
 
 struct kafka_route route_to_group(const char *group)
@@ -64,37 +67,136 @@ void route_report_damage(struct kc *k, struct kafka_route *route, int64_t offset
 	(void)!route_call(k, route, KAFKA_FETCH, FETCH_VERSION_WITH_TAGS, &request, &response, &code);
 }
 
+/* ---- offsets ---- */
+
+struct offsets_page {
+	struct listed_offset **v;	/* of one leader, sorted by partition */
+	size_t n;
+	int64_t timestamp;
+	bool with_gaps;
+};
+
+static int compare_by_partition(const void *x, const void *y)
+{
+	const struct listed_offset *a = *(struct listed_offset *const *)x, *b = *(struct listed_offset *const *)y;
+	int order = strcmp(a->topic, b->topic);
+
+	return order ? order : (a->partition > b->partition) - (a->partition < b->partition);
+}
+
+static int compare_by_leader(const void *x, const void *y)
+{
+	const struct listed_offset *a = *(struct listed_offset *const *)x, *b = *(struct listed_offset *const *)y;
+
+	if (a->leader != b->leader)
+		return a->leader < b->leader ? -1 : 1;
+	return compare_by_partition(x, y);
+}
+
+static void take_offsets(const struct offsets_page *page,
+			 const struct list_offsets_response_list_offsets_topic_response *topic)
+{
+	char *name = mem_strdup(topic->name.p, (size_t)topic->name.len);
+
+	for (int32_t i = 0; i < topic->partitions_n; i++) {
+		const struct list_offsets_response_list_offsets_partition_response *listed = &topic->partitions[i];
+		const struct listed_offset wanted = { name, .partition = listed->partition_index }, *key = &wanted;
+		struct listed_offset **found = bsearch(&key, page->v, page->n, sizeof(void *), compare_by_partition);
+
+		if (!found)
+			continue;
+		(*found)->err = OK;
+		(*found)->code = listed->error_code;
+		(*found)->offset = listed->error_code == KAFKA_NONE ? listed->offset : -1;
+		(*found)->gaps = offset_gaps_read(listed->gaps, listed->gaps_n);
+	}
+	mem_free(name);
+}
+
+static int request_offsets(struct kc *k, struct kafka_route *route, enum kc_retry retry,
+			   const struct offsets_page *page)
+{
+	struct list_offsets_request_list_offsets_partition *partitions = mem_alloc(page->n * sizeof *partitions);
+	struct list_offsets_request request = { .replica_id = -1, .topics = mem_alloc(page->n * sizeof *request.topics),
+						.with_gaps = page->with_gaps, .timeout_ms = kc_patience_ms(k) };
+	struct list_offsets_response response;
+	int version = page->with_gaps ? LIST_OFFSETS_VERSION_WITH_TAGS : 5;
+	int16_t code;
+
+	for (size_t i = 0; i < page->n; i++) {
+		partitions[i] = (struct list_offsets_request_list_offsets_partition){
+			.partition_index = page->v[i]->partition, .current_leader_epoch = -1,
+			.timestamp = page->timestamp, .max_num_offsets = 1 };
+		if (i == 0 || strcmp(page->v[i]->topic, page->v[i - 1]->topic) != 0)
+			request.topics[request.topics_n++] = (struct list_offsets_request_list_offsets_topic){
+				.name = str_of(page->v[i]->topic), .partitions = &partitions[i]
+			};
+		request.topics[request.topics_n - 1].partitions_n++;
+	}
+	if (page->timestamp < ROUTE_EARLIEST)
+		version = LIST_OFFSETS_VERSION_WITH_TIERS;
+	int err = kc_route(k, route, retry, KAFKA_LIST_OFFSETS, version, &request, &response, &code);
+
+	/* These hold for a partition that the response lacks. */
+	for (size_t i = 0; i < page->n; i++) {
+		page->v[i]->err = err == OK && code == KAFKA_NONE ? E_BAD : err;
+		page->v[i]->code = code;
+	}
+	for (int32_t i = 0; err == OK && i < response.topics_n; i++)
+		take_offsets(page, &response.topics[i]);
+	mem_free(request.topics);
+	mem_free(partitions);
+	return err;
+}
+
+void route_list_offsets(struct kc *k, struct listed_offset *v, size_t n, int64_t timestamp, bool with_gaps)
+{
+	struct listed_offset **sorted = mem_alloc((n + 1) * sizeof(void *));
+	struct offsets_page page = { .timestamp = timestamp, .with_gaps = with_gaps };
+	int32_t failed_leader = KC_ANY;
+	int err = OK;
+
+	for (size_t i = 0; i < n; i++) {
+		v[i] = (struct listed_offset){ v[i].topic, v[i].partition, v[i].leader,
+					       .code = KAFKA_LEADER_NOT_AVAILABLE, .offset = -1 };
+		sorted[i] = &v[i];
+	}
+	qsort((void *)sorted, n, sizeof(void *), compare_by_leader);
+	for (size_t first = 0; first < n; first += page.n) {
+		int32_t leader = sorted[first]->leader;
+
+		page.v = &sorted[first];
+		page.n = 1;
+		if (leader == KC_ANY)
+			continue;
+		if (leader == failed_leader) {
+			sorted[first]->err = err;
+			continue;
+		}
+		while (first + page.n < n && page.n < LIST_OFFSETS_PAGE && page.v[page.n]->leader == leader)
+			page.n++;
+		struct kafka_route route = { KAFKA_ROUTE_BROKER, .node = leader };
+
+		err = request_offsets(k, &route, KC_NO_RETRY, &page);
+		if (err != OK)
+			failed_leader = leader;
+	}
+	mem_free((void *)sorted);
+}
+
 /* ret_gaps may be NULL. */
 static int list_offset(struct kc *k, struct kafka_route *route, int64_t timestamp, int16_t *ret_code, int64_t *ret,
 		       struct offset_gaps *ret_gaps)
 {
-	struct list_offsets_request_list_offsets_partition partition = {
-		.partition_index = route->partition, .current_leader_epoch = -1, .timestamp = timestamp,
-		.max_num_offsets = 1,
-	};
-	struct list_offsets_request_list_offsets_topic topic = { .name = str_of(route->key), .partitions = &partition,
-								 .partitions_n = 1 };
-	struct list_offsets_request request;
-	struct list_offsets_response response;
+	struct listed_offset *one = &(struct listed_offset){ route->key, .partition = route->partition };
 
-	wire_init(&wire_list_offsets_request, &request);
-	request.replica_id = -1;
-	request.topics = &topic;
-	request.topics_n = 1;
-	request.with_gaps = ret_gaps != NULL;
-	request.timeout_ms = kc_patience_ms(k);
-	int version = timestamp < ROUTE_EARLIEST ? LIST_OFFSETS_VERSION_WITH_TIERS : 5;
-	int err = route_call(k, route, KAFKA_LIST_OFFSETS, ret_gaps ? 6 : version, &request, &response, ret_code);
-
-	if (err != OK || *ret_code != 0)
-		return err;
-	if (response.topics_n != 1 || response.topics[0].partitions_n != 1)
-		return E_BAD;
-	const struct list_offsets_response_list_offsets_partition_response *found = response.topics[0].partitions;
-
-	*ret = found->offset;
+	(void)request_offsets(k, route, KC_RETRY, &(struct offsets_page){ &one, 1, timestamp, ret_gaps != NULL });
+	*ret_code = one->code;
+	if (one->err != OK || one->code != KAFKA_NONE)
+		return one->err;
+	*ret = one->offset;
 	if (ret_gaps)
-		*ret_gaps = offset_gaps_read(found->gaps, found->gaps_n);
+		*ret_gaps = one->gaps;
 	return OK;
 }
 
@@ -108,6 +210,8 @@ int route_list_end(struct kc *k, struct kafka_route *route, int16_t *ret_code, i
 {
 	return list_offset(k, route, ROUTE_LATEST, ret_code, ret, ret_gaps);
 }
+
+/* ---- topics ---- */
 
 static int16_t topic_error(const struct metadata_response *metadata)
 {

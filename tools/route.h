@@ -33,6 +33,22 @@ int route_list_offset(struct kc *k, struct kafka_route *route, int64_t timestamp
 int route_list_end(struct kc *k, struct kafka_route *route, int16_t *ret_code, int64_t *ret,
 		   struct offset_gaps *ret_gaps) MUST_CHECK;
 
+struct listed_offset {
+	const char *topic;
+	int32_t partition;
+	int32_t leader;			/* KC_ANY: it is not asked for */
+	int err;			/* these are the results, as of route_list_end() */
+	int16_t code;
+	int64_t offset;			/* -1 after an error */
+	struct offset_gaps gaps;
+};
+
+/*
+ * The offsets of many different partitions, with one request for each leader and page. Nothing is repeated, and a
+ * leader that has failed is not asked again. The order of v is kept.
+ */
+void route_list_offsets(struct kc *k, struct listed_offset *v, size_t n, int64_t timestamp, bool with_gaps);
+
 /* kc_metadata() of one topic, which may have just been created through another broker. Returns an exit code. */
 int route_describe_topic(struct kc *k, const char *topic, struct metadata_response *ret);
 

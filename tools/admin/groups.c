@@ -5,10 +5,13 @@
 
 #include "admin_command.h"
 #include "base/mem.h"
+#include "base/minmax.h"
+#include "base/vector.h"
 #include "groups.h"
 #include "os/clock_os.h"
 #include "tools/letters/letters.h"
 #include "tools/records/reader.h"
+#include "tools/topic_list.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
@@ -169,53 +172,6 @@ bool groups_decode_assignment(struct kc *k, struct bytes b, struct consumer_prot
 					      kc_arena(k), ret, NULL) == OK;
 }
 
-/* What the members of a consumer group have; others' assignments are theirs to read. */
-static void add_assigned(struct kc *k, const struct describe_groups_response_described_group *g, struct progress **v,
-			 uint32_t *n)
-{
-	for (int32_t i = 0; str_is(g->protocol_type, "consumer") && i < g->members_n; i++) {
-		struct consumer_protocol_assignment a;
-
-		if (!groups_decode_assignment(k, g->members[i].member_assignment, &a))
-			continue;
-		for (int32_t t = 0; t < a.assigned_partitions_n; t++)
-			for (int32_t p = 0; p < a.assigned_partitions[t].partitions_n; p++) {
-				struct progress *o = groups_progress(v, n, a.assigned_partitions[t].topic,
-								 a.assigned_partitions[t].partitions[p]);
-
-				mem_free(o->member);
-				o->member = copy(g->members[i].member_id);
-			}
-	}
-}
-
-int groups_committed(struct kc *k, struct kafka_route *group, struct progress **v, uint32_t *n)
-{
-	struct offset_fetch_request q;
-	struct offset_fetch_response r;
-	int16_t code;
-
-	wire_init(&wire_offset_fetch_request, &q);
-	q.group_id = str_of(group->key);
-	q.topics_n = -1;
-	int err = route_call(k, group, KAFKA_OFFSET_FETCH, 7, &q, &r, &code);
-
-	if (err != OK)
-		return kc_fail(k, "cannot look up the committed offsets", err);
-	if (code != 0)
-		return kc_refused("cannot look up the committed offsets", code, STR_NULL);
-	for (int32_t i = 0; i < r.topics_n; i++)
-		for (int32_t p = 0; p < r.topics[i].partitions_n; p++) {
-			const struct offset_fetch_response_offset_fetch_response_partition *found =
-				&r.topics[i].partitions[p];
-			struct progress *progress = groups_progress(v, n, r.topics[i].name, found->partition_index);
-
-			progress->offset = found->committed_offset;
-			progress->leader_epoch = found->committed_leader_epoch;
-		}
-	return CLI_OK;
-}
-
 static int by_partition(const void *a, const void *b)
 {
 	const struct progress *x = a, *y = b;
@@ -232,37 +188,128 @@ void groups_sort(struct progress *v, uint32_t n)
 
 void groups_leaders(struct kc *k, struct progress *v, uint32_t n)
 {
-	struct metadata_response m;
+	struct metadata_response list;
 
 	groups_sort(v, n);
-	if (kc_metadata(k, NULL, &m) != OK)
-		return;
-	for (uint32_t c = 0; c < n; c++)
-		for (int32_t i = 0; i < m.topics_n; i++)
-			for (int32_t p = 0; str_is(m.topics[i].name, v[c].topic) && p < m.topics[i].partitions_n; p++)
-				if (m.topics[i].partitions[p].partition_index == v[c].partition)
-					v[c].leader = m.topics[i].partitions[p].leader_id;
+	(void)topic_list_load(k, NULL, 0, &list);
+	for (uint32_t i = 0; i < n; i++)
+		v[i].leader = topic_list_leader(&list, str_of(v[i].topic), v[i].partition);
 }
 
-/* Adds the other partitions of the topics in v. A table without them would look as if no records waited there. */
-static void add_other_partitions(struct kc *k, struct progress **v, uint32_t *n)
+/* Adds the other partitions of the group's topics. A table without them would look as if no records waited there. */
+static void add_other_partitions(const struct metadata_response *list, struct loaded_group *group)
 {
-	struct metadata_response m;
-	uint32_t known = *n;
+	uint32_t known = group->n;
 
-	if (known == 0 || kc_metadata(k, NULL, &m) != OK)
-		return;
-	for (int32_t i = 0; i < m.topics_n; i++) {
-		bool is_read = false;
+	groups_sort(group->v, known);
+	for (uint32_t i = 0; i < known; i++) {
+		if (i > 0 && strcmp(group->v[i].topic, group->v[i - 1].topic) == 0)
+			continue;
+		const listed_topic *topic = topic_list_find(list, str_of(group->v[i].topic));
 
-		for (uint32_t c = 0; c < known && !is_read; c++)
-			is_read = str_is(m.topics[i].name, (*v)[c].topic);
-		for (int32_t p = 0; is_read && p < m.topics[i].partitions_n; p++)
-			(void)groups_progress(v, n, m.topics[i].name, m.topics[i].partitions[p].partition_index);
+		for (int32_t p = 0; topic && p < topic->partitions_n; p++)
+			(void)groups_progress(&group->v, &group->n, topic->name, topic->partitions[p].partition_index);
 	}
-	for (uint32_t c = known; c < *n; c++)
-		(*v)[c].is_unread = true;
+	for (uint32_t i = known; i < group->n; i++)
+		group->v[i].is_unread = true;
 }
+
+/* ---- the start and end offsets of all partitions that are shown ---- */
+
+struct log_bounds {
+	struct listed_offset *starts, *ends;	/* each partition once, sorted */
+	size_t n;
+};
+
+static int compare_listed(const void *x, const void *y)
+{
+	const struct listed_offset *a = x, *b = y;
+	int order = strcmp(a->topic, b->topic);
+
+	return order ? order : (a->partition > b->partition) - (a->partition < b->partition);
+}
+
+static size_t find_bounds(const struct log_bounds *bounds, const struct progress *progress)
+{
+	const struct listed_offset key = { progress->topic, .partition = progress->partition };
+	const struct listed_offset *found = bsearch(&key, bounds->ends, bounds->n, sizeof key, compare_listed);
+
+	must(found != NULL);
+	return (size_t)(found - bounds->ends);
+}
+
+/* A partition whose leader has just changed is asked for again. A leader that has used up the timeout is not. */
+static void list_offsets(struct kc *k, struct listed_offset *v, size_t n, int64_t timestamp)
+{
+	int32_t unreachable = KC_ANY;
+
+	route_list_offsets(k, v, n, timestamp, timestamp == ROUTE_LATEST);
+	for (size_t i = 0; i < n; i++) {
+		struct listed_offset *one = &v[i];
+		struct kafka_route route = route_to_partition(one->topic, one->partition);
+
+		if (one->leader == KC_ANY || one->leader == unreachable || one->err == E_TIMEOUT ||
+		    !kafka_may_pass(one->err, one->code))
+			continue;
+		route.skip_offline = true;
+		if (timestamp == ROUTE_LATEST)
+			one->err = route_list_end(k, &route, &one->code, &one->offset, &one->gaps);
+		else
+			one->err = route_list_offset(k, &route, timestamp, &one->code, &one->offset);
+		if (one->err != OK)
+			unreachable = route.node;
+	}
+}
+
+static struct log_bounds list_partitions(const struct metadata_response *list, const struct loaded_group *groups,
+					 size_t groups_n)
+{
+	struct log_bounds bounds = { 0 };
+	size_t n = 0, capacity = 0;
+
+	for (size_t g = 0; g < groups_n; g++)
+		for (uint32_t i = 0; i < groups[g].n; i++)
+			vector_push(bounds.ends, n, capacity,
+				    (struct listed_offset){ .topic = groups[g].v[i].topic,
+							    .partition = groups[g].v[i].partition });
+	if (n > 1)
+		qsort(bounds.ends, n, sizeof *bounds.ends, compare_listed);
+	for (size_t i = 0; i < n; i++) {
+		struct listed_offset one = bounds.ends[i];
+
+		if (bounds.n > 0 && compare_listed(&one, &bounds.ends[bounds.n - 1]) == 0)
+			continue;
+		one.leader = topic_list_leader(list, str_of(one.topic), one.partition);
+		bounds.ends[bounds.n++] = one;
+	}
+	return bounds;
+}
+
+/* A start is needed only where a group does not read a partition that has records. */
+static struct log_bounds load_bounds(struct kc *k, const struct metadata_response *list,
+				     const struct loaded_group *groups, size_t groups_n)
+{
+	struct log_bounds bounds = list_partitions(list, groups, groups_n);
+
+	list_offsets(k, bounds.ends, bounds.n, ROUTE_LATEST);
+	bounds.starts = mem_alloc((bounds.n + 1) * sizeof *bounds.starts);
+	for (size_t i = 0; i < bounds.n; i++)
+		bounds.starts[i] = (struct listed_offset){ bounds.ends[i].topic, bounds.ends[i].partition,
+							   .leader = KC_ANY };
+	for (size_t g = 0; g < groups_n; g++)
+		for (uint32_t i = 0; i < groups[g].n; i++) {
+			if (!groups[g].v[i].is_unread)
+				continue;
+			size_t at = find_bounds(&bounds, &groups[g].v[i]);
+
+			if (bounds.ends[at].offset > 0)
+				bounds.starts[at].leader = bounds.ends[at].leader;
+		}
+	list_offsets(k, bounds.starts, bounds.n, ROUTE_EARLIEST);
+	return bounds;
+}
+
+/* ---- describe ---- */
 
 static void number_cell(struct cli_table *t, int64_t n)
 {
@@ -331,48 +378,36 @@ static void show_status(const struct progress *progress, const json_t *health, s
 	json_object_update_new(row, status);
 }
 
-/* All records of the partition; -1: not known. */
-static int64_t count_records(struct kc *k, struct kafka_route *route, int64_t end, const struct offset_gaps *gaps)
+/* -1: not known. */
+static int64_t count_lag(const struct progress *progress, const struct listed_offset *start,
+			 const struct listed_offset *end)
 {
-	int64_t start;
-	int16_t code;
+	int64_t from = progress->is_unread ? start->offset : progress->offset;
 
-	if (end <= 0)
-		return end;
-	if (route_list_offset(k, route, ROUTE_EARLIEST, &code, &start) != OK || code != 0)
+	if (progress->is_unread && end->offset == 0)
+		return 0;
+	if (!progress->is_unread && progress->lag >= 0)
+		return progress->lag;
+	if (from < 0 || end->offset < 0)
 		return -1;
-	return offset_gaps_distance(gaps, start, end);
+	return offset_gaps_distance(&end->gaps, from, end->offset);
 }
 
-/* -1: not known. Frees v. */
-static void show_progress(struct kc *k, const char *group, struct progress *v, uint32_t n,
-			  const struct description *d, const json_t *health, json_t *to)
+static json_t *show_progress(struct kc *k, const struct loaded_group *group, const struct log_bounds *bounds,
+			     const struct description *d)
 {
-	int32_t unreachable = KC_ANY;	/* a leader that has used up the timeout is not waited for again */
 	struct cli_table *t = d->offsets;
+	json_t *rows = json_array();
 
-	n = keep_topic(v, n, d->topic);
-	if (n > 0)
-		groups_leaders(k, v, n);
-	for (uint32_t i = 0; i < n; i++) {
-		struct progress *c = &v[i];
-		struct kafka_route route = route_to_partition(c->topic, c->partition);
-		struct offset_gaps gaps = { .bounds_n = 0 };
-		int16_t code = 0;
+	for (uint32_t i = 0; i < group->n; i++) {
+		struct progress *c = &group->v[i];
+		size_t at = find_bounds(bounds, c);
+		int64_t lag = count_lag(c, &bounds->starts[at], &bounds->ends[at]);
 
-		route.skip_offline = true;
-		if (c->leader != KC_ANY && c->leader != unreachable &&
-		    route_list_end(k, &route, &code, &c->end, &gaps) != OK)
-			unreachable = route.node;
-		int64_t lag = c->end < 0 || c->offset < 0 ? -1 : offset_gaps_distance(&gaps, c->offset, c->end);
-
-		if (c->lag >= 0)
-			lag = c->lag;
-		if (c->is_unread)
-			lag = count_records(k, &route, c->end, &gaps);
+		c->end = bounds->ends[at].offset;
 		if (c->is_unread && lag == 0)
 			continue;
-		cli_table_cell(t, "%s", group);
+		cli_table_cell(t, "%s", group->route.key);
 		cli_table_cell(t, "%s", c->topic);
 		cli_table_cell(t, "%d", c->partition);
 		number_cell(t, c->offset);
@@ -390,80 +425,103 @@ static void show_progress(struct kc *k, const char *group, struct progress *v, u
 			number_cell(t, seconds);
 			json_object_set_new(o, "lag_seconds", json_integer(seconds));
 		}
-		show_status(c, health, t, o);
-		json_array_append_new(to, o);
-		mem_free(c->member);
+		show_status(c, group->health, t, o);
+		json_array_append_new(rows, o);
 	}
-	mem_free(v);
+	return rows;
 }
 
-static void show_member(const char *group, const struct describe_groups_response_described_group *g, int32_t i,
-			struct cli_table *t, json_t *to)
+/* A group without members has one row too. */
+static void show_members(const struct loaded_group *group, struct cli_table *t)
 {
-	static const struct describe_groups_response_described_group_member nobody = { .member_id = STR("-"),
-		.client_host = STR("-") };
-	const struct describe_groups_response_described_group_member *m = g->members_n > 0 ? &g->members[i] : &nobody;
+	for (size_t i = 0; i == 0 || i < json_array_size(group->members); i++) {
+		const char *id = json_string_value(json_object_get(json_array_get(group->members, i), "member"));
+		const char *host = json_string_value(json_object_get(json_array_get(group->members, i), "host"));
 
-	cli_table_cell(t, "%s", group);
-	cli_table_cell(t, "%.*s", (int)g->group_state.len, g->group_state.p);
-	cli_table_cell(t, "%.*s", (int)m->member_id.len, m->member_id.p);
-	cli_table_cell(t, "%.*s", (int)m->client_host.len, m->client_host.p);
-	if (m != &nobody)
-		json_array_append_new(to, json_pack("{ss# ss#}", "member", m->member_id.p, (int)m->member_id.len,
-			"host", m->client_host.p, (int)m->client_host.len));
+		cli_table_cell(t, "%s", group->route.key);
+		cli_table_cell(t, "%s", json_string_value(group->state));
+		cli_table_cell(t, "%s", id ? id : "-");
+		cli_table_cell(t, "%s", host ? host : "-");
+	}
 }
 
-int groups_request_classic(struct kc *k, struct kafka_route *group, int16_t *ret_code,
-			   const struct describe_groups_response_described_group **ret)
+static void show_group(struct kc *k, const struct loaded_group *group, const struct log_bounds *bounds,
+		       const struct description *d)
 {
-	struct str id = str_of(group->key);
-	const struct describe_groups_request q = { .groups = &id, .groups_n = 1 };
-	struct describe_groups_response r;
-	int err = route_call(k, group, KAFKA_DESCRIBE_GROUPS, 5, &q, &r, ret_code);
+	const json_t *health = group->health;
 
-	*ret = r.groups;
-	return err == OK && *ret_code == 0 && r.groups_n != 1 ? E_BAD : err;
+	show_members(group, d->members);
+	json_array_append_new(d->all, json_pack("{ss sO sO so sO? sO? sO? sO*}", "group", group->route.key,
+		"state", group->state, "members", group->members, "offsets", show_progress(k, group, bounds, d),
+		"findings", json_object_get(health, "findings"), "rebalances", json_object_get(health, "rebalances"),
+		"watched_ms", json_object_get(health, "watched_ms"), "tasks", group->tasks));
 }
 
-static int describe_one(struct kc *k, const char *group, const struct description *d)
+/* Returns an exit code. */
+static int show_groups(struct kc *k, struct loaded_group *groups, size_t n, const struct description *d)
 {
-	const struct describe_groups_response_described_group *g;
-	struct kafka_route route = route_to_group(group);
-	int16_t code;
-	int status, err = groups_request_classic(k, &route, &code, &g);
+	struct metadata_response list = { 0 };
+	bool has_partitions = false;
 
-	if (code != 0)
-		return kc_refused(group, code, STR_NULL);
-	if (err != OK)
-		return kc_fail(k, "cannot describe the group", err);
-	struct described_group newer = { .tasks = NULL };
-	struct progress *v = NULL;
-	uint32_t n = 0;
-	if (!str_is(g->group_state, "Dead"))	/* which stands for any group that is not a classic one */
-		add_assigned(k, g, &v, &n);
-	else if ((status = groups_describe_consumer(k, &route, &newer, &v, &n)) == CLI_OK)
-		g = &newer.classic;
-	else
-		return status;
-	json_t *members = json_array(), *offsets = json_array();
-	for (int32_t i = 0; i < g->members_n || i == 0; i++)
-		show_member(group, g, i, d->members, members);
-	json_t *state = json_stringn(g->group_state.p, (size_t)g->group_state.len);
-	bool share = g == &newer.classic && str_is(g->protocol_type, "share");
+	for (size_t i = 0; i < n; i++) {
+		groups_add_uncommitted(groups[i].health, &groups[i].v, &groups[i].n);
+		groups[i].n = keep_topic(groups[i].v, groups[i].n, d->topic);
+		has_partitions |= groups[i].n > 0;
+	}
+	int status = has_partitions ? topic_list_load(k, &d->topic, d->topic ? 1 : 0, &list) : CLI_OK;
 
-	status = (share ? groups_share_offsets : groups_committed)(k, &route, &v, &n);
-	json_t *health = d->with_health && status == CLI_OK ? groups_load_health(k, &route, true) : NULL;
+	for (size_t i = 0; i < n; i++) {
+		if (groups[i].kind != GROUP_SHARE && groups[i].status == CLI_OK)
+			add_other_partitions(&list, &groups[i]);
+		groups_sort(groups[i].v, groups[i].n);
+	}
+	struct log_bounds bounds = load_bounds(k, &list, groups, n);
 
-	groups_add_uncommitted(health, &v, &n);
-	if (!share && status == CLI_OK)
-		add_other_partitions(k, &v, &n);
-	show_progress(k, group, v, n, d, health, offsets);
-	json_array_append_new(d->all, json_pack("{ss so so so sO? sO? sO? so*}", "group", group, "state", state,
-		"members", members, "offsets", offsets, "findings", json_object_get(health, "findings"),
-		"rebalances", json_object_get(health, "rebalances"),
-		"watched_ms", json_object_get(health, "watched_ms"), "tasks", newer.tasks));
-	json_decref(health);
+	for (size_t i = 0; i < n; i++)
+		if (groups[i].state)
+			show_group(k, &groups[i], &bounds, d);
+	mem_free(bounds.starts);
+	mem_free(bounds.ends);
 	return status;
+}
+
+static void tasks_cell(struct cli_table *table, const json_t *names)
+{
+	struct buf list;
+
+	buf_init(&list, SIZE_MAX);
+	for (size_t i = 0; i < json_array_size(names); i++) {
+		if (i > 0)
+			buf_u8(&list, ',');
+		buf_put(&list, json_string_value(json_array_get(names, i)),
+			json_string_length(json_array_get(names, i)));
+	}
+	if (list.len == 0)
+		buf_u8(&list, '-');
+	cli_table_cell(table, "%.*s", (int)list.len, (const char *)list.p);
+	buf_release(&list);
+}
+
+static void print_tasks(const json_t *group)
+{
+	const json_t *tasks = json_object_get(group, "tasks");
+
+	if (json_array_size(tasks) == 0)
+		return;
+	struct cli_table *table = cli_table_new(
+		5, (const char *const[]){ "GROUP", "PROCESS", "MEMBER", "ACTIVE-TASKS", "STANDBY-TASKS" });
+
+	for (size_t i = 0; i < json_array_size(tasks); i++) {
+		const json_t *member = json_array_get(tasks, i);
+
+		cli_table_cell(table, "%s", json_string_value(json_object_get(group, "group")));
+		cli_table_cell(table, "%s", json_string_value(json_object_get(member, "process")));
+		cli_table_cell(table, "%s", json_string_value(json_object_get(member, "member")));
+		tasks_cell(table, json_object_get(member, "active"));
+		tasks_cell(table, json_object_get(member, "standby"));
+	}
+	putchar('\n');
+	cli_table_print(table, stdout);
 }
 
 static struct cli_table *new_offsets_table(bool with_seconds)
@@ -489,11 +547,20 @@ static int describe_groups(struct kc *k, const char *const *names, int names_n, 
 	d->offsets = new_offsets_table(d->with_seconds);
 	d->members = cli_table_new(4, (const char *const[]){ "GROUP", "STATE", "MEMBER", "HOST" });
 	d->all = json_array();
-	for (int i = 0; i < names_n + (int)n && status != CLI_UNREACHABLE; i++) {
-		int st = describe_one(k, n > 0 ? v[i].group : names[i], d);
+	size_t groups_n = status == CLI_UNREACHABLE ? 0 : (size_t)names_n + n;
+	struct loaded_group *groups = mem_alloc((groups_n + 1) * sizeof *groups);
 
-		status = st != CLI_OK ? st : status;
-	}
+	for (size_t i = 0; i < groups_n; i++)
+		groups[i].route = route_to_group(n > 0 ? v[i].group : names[i]);
+	int loaded = groups_load(k, groups, groups_n, d->with_health);
+	/* A group whose offsets were never asked for would look as if it had none. */
+	int shown = loaded == CLI_UNREACHABLE ? loaded : show_groups(k, groups, groups_n, d);
+
+	status = max(status, loaded);
+	status = max(status, shown);
+	for (size_t i = 0; i < groups_n; i++)
+		groups_release(&groups[i]);
+	mem_free(groups);
 	groups_list_free(v, n);
 	return status;
 }
@@ -556,7 +623,7 @@ static int describe(struct kc *k, const struct cli *c)
 	else
 		cli_table_print(m, stdout);
 	for (size_t i = 0; !cli_json(c) && i < json_array_size(all); i++)
-		groups_print_tasks(json_array_get(all, i));
+		print_tasks(json_array_get(all, i));
 	if (cli_json(c) || cli_table_rows(t) == 0) {
 		cli_table_free(t);
 	} else {

@@ -5,6 +5,7 @@
 #include <jansson.h>
 
 #include "tools/route.h"
+#include "wire/health_gen.h"
 
 struct progress {			/* of a group in one partition */
 	char topic[250], *member;	/* who has it; NULL: nobody */
@@ -63,12 +64,21 @@ struct listed_group {
 int groups_list(struct kc *k, struct listed_group **v, uint32_t *n);
 void groups_list_free(struct listed_group *v, uint32_t n);
 
-/* These have the results of route_call(). A description is valid until the next call, and only without an error. */
+struct group_page {			/* groups that share a request */
+	struct kafka_route *route;	/* to their coordinator */
+	enum kc_retry retry;
+	struct str *ids;
+	int32_t n;
+};
+
+/* These have the results of kc_route(). */
 int groups_delete(struct kc *k, const char *group, int16_t *ret_code) MUST_CHECK;
-int groups_request_classic(struct kc *k, struct kafka_route *group, int16_t *ret_code,
-			   const struct describe_groups_response_described_group **ret) MUST_CHECK;
-int groups_request_consumer(struct kc *k, struct kafka_route *group, int16_t *ret_code,
-			    const struct consumer_group_describe_response_described_group **ret) MUST_CHECK;
+int groups_request_classic(struct kc *k, const struct group_page *page, struct describe_groups_response *ret,
+			   int16_t *ret_code) MUST_CHECK;
+int groups_request_consumer(struct kc *k, const struct group_page *page, struct consumer_group_describe_response *ret,
+			    int16_t *ret_code) MUST_CHECK;
+int groups_request_health(struct kc *k, const struct group_page *page, bool with_details,
+			  struct describe_group_health_response *ret, int16_t *ret_code) MUST_CHECK;
 /* That of a member of a classic consumer group. False: it has none. */
 bool groups_decode_assignment(struct kc *k, struct bytes b, struct consumer_protocol_assignment *ret);
 
@@ -82,18 +92,32 @@ int groups_export(struct kc *k, const struct cli *c);
 /* Adds the offsets that a file, or "-", has for the group. Returns false after an error message. */
 bool groups_read_offsets(const char *path, const char *group, struct progress **v, uint32_t *n);
 
-struct described_group {
-	/* Valid until the next call. The protocol type of a share group is "share". */
-	struct describe_groups_response_described_group classic;
-	json_t *tasks;			/* a new reference for a streams group; else it is left alone */
+enum group_kind {			/* in the order in which a coordinator is asked for them */
+	GROUP_CLASSIC,
+	GROUP_CONSUMER,
+	GROUP_SHARE,
+	GROUP_STREAMS,
+	GROUP_NOT_FOUND,
 };
 
-/* groups_consumer.c: a group of any newer type in the shape of a classic one, and its members' partitions. Returns an
- * exit code. */
-int groups_describe_consumer(struct kc *k, struct kafka_route *group, struct described_group *described,
-			     struct progress **v, uint32_t *n);
-/* Takes an element of the JSON of `moldau groups describe`. */
-void groups_print_tasks(const json_t *group);
+struct loaded_group {
+	struct kafka_route route;	/* its key is the group's name */
+	int status;			/* an exit code; the error was printed */
+	enum group_kind kind;
+	json_t *state;			/* NULL: the group could not be described */
+	json_t *members;		/* objects with member and host */
+	json_t *tasks;			/* NULL unless it is a streams group */
+	json_t *health;			/* see groups_load_health(); may be NULL */
+	struct progress *v;		/* the partitions that are assigned or have an offset */
+	uint32_t n;
+};
+
+/*
+ * groups_load.c: fills groups that have only their route. The requests grow with the coordinators, and with pages of
+ * groups. Returns an exit code.
+ */
+int groups_load(struct kc *k, struct loaded_group *groups, size_t n, bool with_health);
+void groups_release(struct loaded_group *group);
 /* As groups_committed(), for the start offsets and lags of a share group. */
 int groups_share_offsets(struct kc *k, struct kafka_route *group, struct progress **v, uint32_t *n) MUST_CHECK;
 
@@ -102,6 +126,7 @@ int groups_share_offsets(struct kc *k, struct kafka_route *group, struct progres
  * message: the coordinator does not tell, as Apache Kafka does not.
  */
 json_t *groups_load_health(struct kc *k, struct kafka_route *group, bool with_details);
+json_t *groups_health_to_json(const struct describe_group_health_response_group *g);
 /* Adds the partitions in which the group has no offset and records wait, with their lag. health may be NULL. */
 void groups_add_uncommitted(const json_t *health, struct progress **v, uint32_t *n);
 /* A new reference to an object with status, lag_ms and catch_up_ms. health may be NULL. */

@@ -6,7 +6,6 @@
 #include "group/health/wording.h"
 #include "groups.h"
 #include "meta/group_config.h"
-#include "wire/health_gen.h"
 
 #define REBALANCES_SHOWN 10
 #define DURATION_BYTES 40
@@ -65,7 +64,7 @@ static void add_statuses(json_t *statuses, json_t *uncommitted,
 	}
 }
 
-static json_t *report_to_json(const struct describe_group_health_response_group *g)
+json_t *groups_health_to_json(const struct describe_group_health_response_group *g)
 {
 	json_t *findings = json_array(), *statuses = json_object(), *rebalances = json_array();
 	json_t *uncommitted = json_array();
@@ -87,17 +86,25 @@ static json_t *report_to_json(const struct describe_group_health_response_group 
 			 "watched_ms", number_or_null(g->watched_ms), "uncommitted", uncommitted);
 }
 
+int groups_request_health(struct kc *k, const struct group_page *page, bool with_details,
+			  struct describe_group_health_response *ret, int16_t *ret_code)
+{
+	const struct describe_group_health_request request = { page->ids, page->n, with_details };
+
+	return kc_route(k, page->route, page->retry, KAFKA_DESCRIBE_GROUP_HEALTH, 0, &request, ret, ret_code);
+}
+
 json_t *groups_load_health(struct kc *k, struct kafka_route *group, bool with_details)
 {
 	struct str id = str_of(group->key);
-	struct describe_group_health_request request = { &id, 1, with_details };
 	struct describe_group_health_response response;
 	int16_t code;
+	int err = groups_request_health(k, &(struct group_page){ group, KC_NO_RETRY, &id, 1 }, with_details, &response,
+					&code);
 
-	if (kc_route(k, group, KC_NO_RETRY, KAFKA_DESCRIBE_GROUP_HEALTH, 0, &request, &response, &code) != OK ||
-	    code != 0 || response.groups_n != 1)
+	if (err != OK || code != 0 || response.groups_n != 1)
 		return NULL;
-	return report_to_json(response.groups);
+	return groups_health_to_json(response.groups);
 }
 
 json_t *groups_partition_status(const json_t *health, const char *topic, int32_t partition)

@@ -3,6 +3,7 @@
 
 #include "admin_command.h"
 #include "base/array.h"
+#include "base/vector.h"
 #include "tools/admin/topic_deletion.h"
 #include "tools/backup/restore_point.h"
 #include "tools/route.h"
@@ -21,64 +22,43 @@ static int32_t get_number(const json_t *object, const char *key)
 	return (int32_t)json_integer_value(json_object_get(object, key));
 }
 
-/* by_id has the partitions at the indexes of their ids. */
-static bool ask_leader(struct kc *k, const char *name, const json_t *by_id, int32_t leader, int64_t timestamp)
+/* v has the partitions in the order of `topics`. */
+static void set_offsets(const json_t *topics, const char *member, const struct listed_offset *v)
 {
-	size_t n = json_array_size(by_id);
-	struct list_offsets_request_list_offsets_topic topic = {
-		.name = str_of(name), .partitions = admin_command_alloc(k, n, sizeof *topic.partitions),
-	};
-	struct list_offsets_request request = { .replica_id = -1, .topics = &topic, .topics_n = 1 };
-	struct list_offsets_response response;
+	json_t *topic, *partition;
+	size_t t, p;
 
-	for (size_t id = 0; id < n; id++)
-		if (json_array_get(by_id, id) != json_null() &&
-		    get_number(json_array_get(by_id, id), "leader") == leader)
-			topic.partitions[topic.partitions_n++] = (struct list_offsets_request_list_offsets_partition){
-				.partition_index = (int32_t)id, .current_leader_epoch = -1, .timestamp = timestamp,
-				.max_num_offsets = 1 };
-	if (kc_call(k, leader, KAFKA_LIST_OFFSETS, 5, &request, &response) != OK)
-		return false;
-	for (int32_t i = 0; response.topics_n == 1 && i < response.topics[0].partitions_n; i++) {
-		const struct list_offsets_response_list_offsets_partition_response *p =
-			&response.topics[0].partitions[i];
-
-		if (p->error_code == KAFKA_NONE)
-			json_object_set_new(json_array_get(by_id, (size_t)p->partition_index),
-					    timestamp == ROUTE_EARLIEST ? "start_offset" : "end_offset",
-					    json_integer(p->offset));
-	}
-	return true;
+	json_array_foreach(topics, t, topic)
+		json_array_foreach(json_object_get(topic, "partitions"), p, partition) {
+			json_object_set_new(partition, member, v->offset < 0 ? json_null() : json_integer(v->offset));
+			v++;
+		}
 }
 
-void topic_offsets_add(struct kc *k, const char *topic, json_t *partitions, json_t *unreachable)
+void topic_offsets_add(struct kc *k, const json_t *topics)
 {
-	json_t *by_id = json_array(), *asked = json_copy(unreachable), *partition;
-	char broker[16];
-	size_t i;
+	struct listed_offset *v = NULL;
+	json_t *topic, *partition;
+	size_t t, p, n = 0, capacity = 0;
 
-	json_array_foreach(partitions, i, partition)
-		json_array_append_new(by_id, json_null());
-	json_array_foreach(partitions, i, partition) {
-		json_object_set_new(partition, "start_offset", json_null());
-		json_object_set_new(partition, "end_offset", json_null());
-		json_array_set(by_id, (size_t)get_number(partition, "partition"), partition);
-	}
+	json_array_foreach(topics, t, topic)
+		json_array_foreach(json_object_get(topic, "partitions"), p, partition)
+			vector_push(v, n, capacity,
+				    (struct listed_offset){ json_string_value(json_object_get(topic, "name")),
+							    get_number(partition, "partition"),
+							    .leader = get_number(partition, "leader") });
+	if (n == 0)
+		return;
 	kc_limit_wait(k, LEADER_WAIT_MS);
-	json_array_foreach(partitions, i, partition) {
-		int32_t leader = get_number(partition, "leader");
-
-		(void)snprintf(broker, sizeof broker, "%d", leader);
-		if (leader < 0 || json_object_get(asked, broker))
-			continue;
-		json_object_set_new(asked, broker, json_true());
-		if (!ask_leader(k, topic, by_id, leader, ROUTE_EARLIEST) ||
-		    !ask_leader(k, topic, by_id, leader, ROUTE_LATEST))
-			json_object_set_new(unreachable, broker, json_true());
-	}
+	route_list_offsets(k, v, n, ROUTE_EARLIEST, false);
+	set_offsets(topics, "start_offset", v);
+	for (size_t i = 0; i < n; i++)
+		if (v[i].err != OK)
+			v[i].leader = KC_ANY;
+	route_list_offsets(k, v, n, ROUTE_LATEST, false);
+	set_offsets(topics, "end_offset", v);
 	kc_limit_wait(k, 0);
-	json_decref(asked);
-	json_decref(by_id);
+	mem_free(v);
 }
 
 /* ---- delete-records ---- */

@@ -7,10 +7,10 @@
 #include "tools/kclient.h"
 
 /*
- * For an array of objects with `partition` and `leader`: sets start_offset and end_offset, to null where the leader
- * does not tell them. `unreachable` is an object of the brokers that have failed, which are not asked again.
+ * `topics` is an array of objects with `name` and `partitions`, and those have `partition` and `leader`. Sets each
+ * partition's start_offset and end_offset, to null where the leader does not tell them.
  */
-void topic_offsets_add(struct kc *k, const char *topic, json_t *partitions, json_t *unreachable);
+void topic_offsets_add(struct kc *k, const json_t *topics);
 int topic_offsets_delete_records(struct kc *k, const struct cli *c);
 
 #endif

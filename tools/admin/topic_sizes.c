@@ -1,9 +1,17 @@
 /* topic_sizes.c - see topic_sizes.h. */
 #include "tools/admin/topic_sizes.h"
 
+#include "tools/admin/admin_command.h"
 #include "tools/route.h"
 
 #define FOLLOWER_TIMEOUT_MS 2000
+
+typedef struct describe_log_dirs_response_describe_log_dirs_partition described_replica;
+
+struct replica_query {
+	bool (*is_wanted)(const json_t *partition, int32_t broker);
+	void (*take)(json_t *partition, int32_t broker, const described_replica *replica);
+};
 
 static int32_t get_number(const json_t *partition, const char *name)
 {
@@ -22,49 +30,72 @@ static void set_sizes(json_t *partition, int64_t local_bytes, int64_t tier_bytes
 	set_number(partition, "local_log_start", local_log_start);
 }
 
-static void ask_leader(struct kc *k, const char *topic, int32_t leader, json_t *partitions)
+static void take_replicas(const json_t *by_name, int32_t broker, const struct replica_query *query,
+			  const struct describe_log_dirs_response_describe_log_dirs_topic *topic)
 {
-	struct describe_log_dirs_request_describable_log_dir_topic wanted = { .topic = str_of(topic) };
-	struct describe_log_dirs_request request = { .topics = &wanted, .topics_n = 1 };
-	struct describe_log_dirs_response response;
-	json_t **by_index = mem_alloc(json_array_size(partitions) * sizeof(json_t *)), *partition;
-	size_t i;
+	const json_t *partitions = json_object_getn(by_name, topic->name.p, (size_t)topic->name.len);
 
-	wanted.partitions = mem_alloc(json_array_size(partitions) * sizeof *wanted.partitions);
-	json_array_foreach(partitions, i, partition) {
-		int32_t index = get_number(partition, "partition");
+	for (int32_t i = 0; i < topic->partitions_n; i++) {
+		json_t *partition = json_array_get(partitions, (size_t)topic->partitions[i].partition_index);
 
-		if (get_number(partition, "leader") != leader)
-			continue;
-		set_sizes(partition, -1, -1, -1);
-		wanted.partitions[wanted.partitions_n++] = index;
-		if ((size_t)index < json_array_size(partitions))
-			by_index[index] = partition;
+		if (partition && query->is_wanted(partition, broker))
+			query->take(partition, broker, &topic->partitions[i]);
 	}
-	if (leader >= 0 && kc_call(k, leader, KAFKA_DESCRIBE_LOG_DIRS, 4, &request, &response) == OK &&
-	    response.results_n > 0 && response.results->topics_n > 0) {
-		const struct describe_log_dirs_response_describe_log_dirs_topic *found = response.results->topics;
-
-		for (int32_t p = 0; p < found->partitions_n; p++) {
-			const struct describe_log_dirs_response_describe_log_dirs_partition *r = &found->partitions[p];
-			size_t index = (size_t)r->partition_index;
-
-			if (index < json_array_size(partitions) && by_index[index])
-				set_sizes(by_index[index], r->partition_size, r->tier_bytes, r->local_log_start);
-		}
-	}
-	mem_free(wanted.partitions);
-	mem_free(by_index);
 }
 
-void topic_sizes_add(struct kc *k, const char *topic, json_t *partitions)
+static void ask_broker(struct kc *k, const json_t *topics, int32_t broker, const struct replica_query *query)
 {
-	json_t *partition;
-	size_t i;
+	struct describe_log_dirs_request request = {
+		.topics = admin_command_alloc(k, json_array_size(topics), sizeof *request.topics),
+	};
+	struct describe_log_dirs_response response;
+	json_t *by_name = json_object(), *topic, *partition;
+	size_t t, p;
 
-	json_array_foreach(partitions, i, partition)
-		if (!json_object_get(partition, "local_bytes"))
-			ask_leader(k, topic, get_number(partition, "leader"), partitions);
+	json_array_foreach(topics, t, topic) {
+		const char *name = json_string_value(json_object_get(topic, "name"));
+		json_t *partitions = json_object_get(topic, "partitions");
+		struct describe_log_dirs_request_describable_log_dir_topic wanted = {
+			.topic = str_of(name),
+			.partitions = admin_command_alloc(k, json_array_size(partitions), sizeof(int32_t)),
+		};
+
+		json_array_foreach(partitions, p, partition)
+			if (query->is_wanted(partition, broker))
+				wanted.partitions[wanted.partitions_n++] = get_number(partition, "partition");
+		if (wanted.partitions_n == 0)
+			continue;
+		request.topics[request.topics_n++] = wanted;
+		json_object_set(by_name, name, partitions);
+	}
+	if (request.topics_n > 0 && kc_call(k, broker, KAFKA_DESCRIBE_LOG_DIRS, 4, &request, &response) == OK)
+		for (int32_t d = 0; d < response.results_n; d++)
+			for (int32_t i = 0; i < response.results[d].topics_n; i++)
+				take_replicas(by_name, broker, query, &response.results[d].topics[i]);
+	json_decref(by_name);
+}
+
+static bool is_leader(const json_t *partition, int32_t broker)
+{
+	return get_number(partition, "leader") == broker;
+}
+
+static void take_sizes(json_t *partition, int32_t broker, const described_replica *replica)
+{
+	(void)broker;
+	set_sizes(partition, replica->partition_size, replica->tier_bytes, replica->local_log_start);
+}
+
+void topic_sizes_add(struct kc *k, const json_t *topics, const struct metadata_response *cluster)
+{
+	json_t *topic, *partition;
+	size_t t, p;
+
+	json_array_foreach(topics, t, topic)
+		json_array_foreach(json_object_get(topic, "partitions"), p, partition)
+			set_sizes(partition, -1, -1, -1);
+	for (int32_t i = 0; i < cluster->brokers_n; i++)
+		ask_broker(k, topics, cluster->brokers[i].node_id, &(struct replica_query){ is_leader, take_sizes });
 }
 
 static bool has_broker(const json_t *partition, const char *list, int32_t broker)
@@ -77,13 +108,14 @@ static bool has_broker(const json_t *partition, const char *list, int32_t broker
 	return false;
 }
 
-static void add_copy(json_t *partitions, int32_t broker,
-		     const struct describe_log_dirs_response_describe_log_dirs_partition *replica)
+static bool is_catching_up(const json_t *partition, int32_t broker)
 {
-	/* Only Moldau tells of copies, and it lists partitions in their order. */
-	json_t *partition = json_array_get(partitions, (size_t)replica->partition_index);
+	return has_broker(partition, "replicas", broker) && !has_broker(partition, "isr", broker);
+}
 
-	if (replica->copy_bytes_left < 0 || !partition)
+static void add_copy(json_t *partition, int32_t broker, const described_replica *replica)
+{
+	if (replica->copy_bytes_left < 0)	/* only Moldau tells of copies */
 		return;
 	json_t *copy = json_pack("{si}", "broker", (int)broker);
 
@@ -94,40 +126,11 @@ static void add_copy(json_t *partitions, int32_t broker,
 	json_array_append_new(json_object_get(partition, "copies"), copy);
 }
 
-/* False: the broker has not responded. */
-static bool ask_follower(struct kc *k, const char *topic, int32_t broker, json_t *partitions)
-{
-	struct describe_log_dirs_request_describable_log_dir_topic wanted = { .topic = str_of(topic) };
-	struct describe_log_dirs_request request = { .topics = &wanted, .topics_n = 1 };
-	struct describe_log_dirs_response response = { 0 };
-	json_t *partition;
-	size_t i;
-	int err = OK;
-
-	wanted.partitions = mem_alloc((json_array_size(partitions) + 1) * sizeof *wanted.partitions);
-	json_array_foreach(partitions, i, partition)
-		if (has_broker(partition, "replicas", broker) && !has_broker(partition, "isr", broker))
-			wanted.partitions[wanted.partitions_n++] = get_number(partition, "partition");
-	if (wanted.partitions_n > 0)
-		err = kc_call(k, broker, KAFKA_DESCRIBE_LOG_DIRS, 4, &request, &response);
-	if (err == OK && response.results_n > 0 && response.results->topics_n > 0)
-		for (int32_t p = 0; p < response.results->topics->partitions_n; p++)
-			add_copy(partitions, broker, &response.results->topics->partitions[p]);
-	mem_free(wanted.partitions);
-	return err == OK;
-}
-
-void topic_sizes_add_copies(struct kc *k, const char *topic, json_t *partitions, const json_t *brokers, json_t *silent)
+void topic_sizes_add_copies(struct kc *k, const json_t *topics, const struct metadata_response *cluster)
 {
 	kc_limit_wait(k, FOLLOWER_TIMEOUT_MS);
-	for (size_t i = 0; i < json_array_size(brokers); i++) {
-		int32_t broker = (int32_t)json_integer_value(json_array_get(brokers, i));
-		char key[32];
-
-		snprintf(key, sizeof key, "follower %d", (int)broker);
-		if (!json_object_get(silent, key) && !ask_follower(k, topic, broker, partitions))
-			json_object_set_new(silent, key, json_true());
-	}
+	for (int32_t i = 0; i < cluster->brokers_n; i++)
+		ask_broker(k, topics, cluster->brokers[i].node_id, &(struct replica_query){ is_catching_up, add_copy });
 	kc_limit_wait(k, 0);
 }
 

@@ -14,6 +14,7 @@
 #include "tools/admin/topic_sizes.h"
 #include "tools/backup/restore.h"
 #include "tools/kclient.h"
+#include "tools/topic_list.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
@@ -48,6 +49,7 @@ static const struct cli_option options[] = {
 
 #define TOPICS_MAX 63			/* cli.h: words of a line */
 #define SETTINGS_MAX 64
+#define CONFIGS_PAGE 500		/* topics, each of which has some 60 configs in the response */
 #define RESOURCE_TOPIC 2
 #define ALTER_SET 0			/* AlterConfigOp of Kafka */
 #define ALTER_DELETE 1
@@ -56,6 +58,11 @@ static const struct cli_option options[] = {
 static json_t *text(struct str s)
 {
 	return s.len < 0 ? json_null() : json_stringn(s.p, (size_t)s.len);
+}
+
+static const char *name_of(const json_t *topic)
+{
+	return json_string_value(json_object_get(topic, "name"));
 }
 
 /* One of the two, as the user wants it. */
@@ -70,13 +77,6 @@ static void show(const struct cli *c, json_t *j, struct cli_table *t)
 	cli_table_print(t, stdout);
 }
 
-static int by_name(const void *a, const void *b)
-{
-	const struct metadata_response_metadata_response_topic *x = a, *y = b;
-
-	return str_cmp(x->name, y->name);
-}
-
 static json_t *ids(const int32_t *v, int32_t n)
 {
 	json_t *j = json_array();
@@ -86,41 +86,54 @@ static json_t *ids(const int32_t *v, int32_t n)
 	return j;
 }
 
-static void show_size(const json_t *sizes, struct str topic, struct cli_table *t, json_t *row)
+static int count_replicas(const listed_topic *topic)
 {
-	json_t *bytes = json_object_getn(sizes, topic.p, (size_t)topic.len);
+	return topic->partitions_n > 0 ? topic->partitions[0].replica_nodes_n : 0;
+}
+
+static json_t *summarize_topic(const listed_topic *topic, const json_t *sizes)
+{
+	json_t *row = json_pack("{so si si sb}", "name", text(topic->name), "partitions", (int)topic->partitions_n,
+				"replicas", count_replicas(topic), "internal", topic->is_internal);
+	json_t *bytes = json_object_get(sizes, topic->name.p);
+
+	if (sizes)
+		json_object_set(row, "bytes", bytes ? bytes : json_null());
+	return row;
+}
+
+static void add_summary_row(struct cli_table *t, const listed_topic *topic, const json_t *sizes)
+{
+	const json_t *bytes = json_object_get(sizes, topic->name.p);
 	char size[SIZE_TEXT_MAX];
 
-	cli_table_cell(t, "%s", format_size(size, bytes ? json_integer_value(bytes) : -1));
-	json_object_set(row, "bytes", bytes ? bytes : json_null());
+	cli_table_cell(t, "%s", topic->name.p);
+	cli_table_cell(t, "%d", topic->partitions_n);
+	cli_table_cell(t, "%d", count_replicas(topic));
+	if (sizes)
+		cli_table_cell(t, "%s", format_size(size, bytes ? json_integer_value(bytes) : -1));
 }
 
 /* sizes may be NULL. */
 static int list_with_sizes(struct kc *k, const struct cli *c, const json_t *sizes)
 {
 	struct metadata_response m;
-	int err = kc_metadata(k, NULL, &m);
+	int status = topic_list_load(k, NULL, 0, &m);
+	bool is_json = cli_json(c);
 
-	if (err != OK)
-		return kc_fail(k, "cannot list topics", err);
-	if (m.topics_n > 1)
-		qsort(m.topics, (size_t)m.topics_n, sizeof *m.topics, by_name);
+	if (status != CLI_OK)
+		return status;
 	json_t *j = json_array();
 	struct cli_table *t = cli_table_new(sizes ? 4 : 3,
 					    (const char *const[]){ "TOPIC", "PARTITIONS", "REPLICAS", ">SIZE" });
-	for (int32_t i = 0; i < m.topics_n; i++) {
-		struct metadata_response_metadata_response_topic *mt = &m.topics[i];
-		int32_t replicas = mt->partitions_n > 0 ? mt->partitions[0].replica_nodes_n : 0;
 
-		if (mt->is_internal && !cli_has(c, "internal"))
+	for (int32_t i = 0; i < m.topics_n; i++) {
+		if (m.topics[i].is_internal && !cli_has(c, "internal"))
 			continue;
-		json_array_append_new(j, json_pack("{so si si sb}", "name", text(mt->name), "partitions",
-			(int)mt->partitions_n, "replicas", (int)replicas, "internal", mt->is_internal));
-		cli_table_cell(t, "%.*s", (int)mt->name.len, mt->name.p);
-		cli_table_cell(t, "%d", mt->partitions_n);
-		cli_table_cell(t, "%d", replicas);
-		if (sizes)
-			show_size(sizes, mt->name, t, json_array_get(j, json_array_size(j) - 1));
+		if (is_json)
+			json_array_append_new(j, summarize_topic(&m.topics[i], sizes));
+		else
+			add_summary_row(t, &m.topics[i], sizes);
 	}
 	show(c, j, t);
 	return CLI_OK;
@@ -179,27 +192,86 @@ static int read_configs(struct kc *k, const char *topic, struct describe_configs
 }
 
 /* What the topic itself sets, not the broker for all. */
-static int topic_configs(struct kc *k, const char *topic, struct cli_table *t, json_t *to)
+static void add_own_configs(const struct describe_configs_response_describe_configs_result *result, json_t *to)
 {
-	struct describe_configs_response_describe_configs_result *r;
-	int status = read_configs(k, topic, &r);
+	for (int32_t i = 0; i < result->configs_n; i++) {
+		const struct describe_configs_response_describe_configs_resource_result *x = &result->configs[i];
 
-	if (status != CLI_OK)
+		if (x->config_source == SOURCE_TOPIC)
+			json_object_setn_new(to, x->name.p, (size_t)x->name.len, text(x->value));
+	}
+}
+
+/*
+ * `pending` maps the names of topics to their objects for configs. Those of one page are filled and removed. A broker
+ * with little memory refuses the end of a long request, and those topics stay.
+ */
+static int load_page_of_configs(struct kc *k, json_t *pending)
+{
+	struct describe_configs_request_describe_configs_resource resources[CONFIGS_PAGE];
+	struct describe_configs_request request = { .resources = resources };
+	struct describe_configs_response response;
+	size_t pending_n = json_object_size(pending);
+	const char *name;
+	json_t *configs;
+
+	json_object_foreach(pending, name, configs) {
+		resources[request.resources_n++] = (struct describe_configs_request_describe_configs_resource){
+			RESOURCE_TOPIC, str_of(name), .configuration_keys_n = -1 };
+		if (request.resources_n == CONFIGS_PAGE)
+			break;
+	}
+	int status = admin_command_call(k, KC_ANY, KAFKA_DESCRIBE_CONFIGS, &request, &response,
+					"cannot describe the settings");
+
+	if (status != CLI_OK) {
+		json_object_clear(pending);
 		return status;
-	for (int32_t i = 0; i < r->configs_n; i++) {
-		struct describe_configs_response_describe_configs_resource_result *x = &r->configs[i];
-		char name[256];
+	}
+	for (int32_t i = 0; i < response.results_n; i++) {
+		const struct describe_configs_response_describe_configs_result *result = &response.results[i];
 
-		if (x->config_source != SOURCE_TOPIC)
+		if (result->error_code == KAFKA_INVALID_REQUEST && i > 0)
 			continue;
-		snprintf(name, sizeof name, "%.*s", (int)x->name.len, x->name.p);
-		json_object_set_new(to, name, text(x->value));
+		name = topic_list_keep(k, result->resource_name).p;
+		if (result->error_code != KAFKA_NONE)
+			status = kc_refused(name, result->error_code, result->error_message);
+		add_own_configs(result, json_object_get(pending, name));
+		json_object_del(pending, name);
+	}
+	if (json_object_size(pending) < pending_n)
+		return status;
+	json_object_clear(pending);
+	return kc_fail(k, "cannot describe the settings", E_BAD);
+}
+
+static int load_configs(struct kc *k, const json_t *topics)
+{
+	json_t *pending = json_object(), *topic;
+	int status = CLI_OK;
+	size_t i;
+
+	json_array_foreach(topics, i, topic)
+		json_object_set(pending, name_of(topic), json_object_get(topic, "configs"));
+	while (json_object_size(pending) > 0) {
+		int page_status = load_page_of_configs(k, pending);
+
+		status = page_status != CLI_OK ? page_status : status;
+	}
+	json_decref(pending);
+	return status;
+}
+
+static void add_config_rows(struct cli_table *t, const char *topic, json_t *configs)
+{
+	const char *name;
+	json_t *value;
+
+	json_object_foreach(configs, name, value) {
 		cli_table_cell(t, "%s", topic);
 		cli_table_cell(t, "%s", name);
-		cli_table_cell(t, "%.*s", x->value.len < 0 ? 1 : (int)x->value.len,
-			       x->value.len < 0 ? "-" : x->value.p);
+		cli_table_cell(t, "%s", json_is_string(value) ? json_string_value(value) : "-");
 	}
-	return CLI_OK;
 }
 
 static void add_size_rows(struct cli_table *t, const char *topic, const json_t *parts)
@@ -216,13 +288,14 @@ static void add_size_rows(struct cli_table *t, const char *topic, const json_t *
 	}
 }
 
-static void print_further_table(const struct cli *c, struct cli_table *t)
+static void print_table(struct cli_table *t, bool is_first)
 {
-	if (cli_json(c) || cli_table_rows(t) == 0) {
+	if (cli_table_rows(t) == 0) {
 		cli_table_free(t);
 		return;
 	}
-	putchar('\n');
+	if (!is_first)
+		putchar('\n');
 	cli_table_print(t, stdout);
 }
 
@@ -232,7 +305,7 @@ static void add_copy_rows(struct cli_table *t, const json_t *topic, const json_t
 	const json_t *copies = json_object_get(part, "copies");
 
 	for (size_t i = 0; i < json_array_size(copies); i++) {
-		cli_table_cell(t, "%s", json_string_value(json_object_get(topic, "name")));
+		cli_table_cell(t, "%s", name_of(topic));
 		cli_table_cell(t, "%lld", (long long)json_integer_value(json_object_get(part, "partition")));
 		for (size_t c = 0; c < sizeof columns / sizeof *columns; c++) {
 			const json_t *value = json_object_get(json_array_get(copies, i), columns[c]);
@@ -255,97 +328,111 @@ static struct cli_table *make_copy_table(const json_t *topics)
 	return t;
 }
 
-static int describe_one(struct kc *k, const char *topic, struct cli_table *t, struct cli_table *settings,
-			struct cli_table *sizes, json_t *all, json_t *unreachable)
+static bool is_tiered(const json_t *topic)
 {
-	struct metadata_response m;
-	int err = kc_metadata(k, topic, &m);
+	const json_t *configs = json_object_get(topic, "configs");
+	const char *value = json_string_value(json_object_get(configs, "remote.storage.enable"));
+	bool is_enabled = false;
 
-	if (err != OK)
-		return kc_fail(k, "cannot describe the topic", err);
-	if (m.topics_n != 1 || m.topics[0].error_code != 0)
-		return kc_refused(topic, m.topics_n == 1 ? m.topics[0].error_code : (int16_t)3, STR_NULL);
-	json_t *parts = json_array(), *configs = json_object();
-	for (int32_t i = 0; i < m.topics[0].partitions_n; i++) {
-		struct metadata_response_metadata_response_partition *p = &m.topics[0].partitions[i];
+	return value && conf_parse_bool(conf_trim(str_of(value)), &is_enabled) && is_enabled;
+}
+
+static void print_description(const json_t *topics)
+{
+	struct cli_table *t = cli_table_new(8, (const char *const[]){ "TOPIC", "PARTITION", ">LEADER",
+		"EPOCH", "REPLICAS", "ISR", ">START", ">END" });
+	struct cli_table *settings = cli_table_new(3, (const char *const[]){ "TOPIC", "CONFIG", "VALUE" });
+	struct cli_table *sizes = cli_table_new(5, (const char *const[]){ "TOPIC", "PARTITION", ">LOCAL-BYTES",
+		">TIER-BYTES", ">LOCAL-START" });
+	json_t *topic;
+	size_t i;
+
+	json_array_foreach(topics, i, topic) {
+		add_partition_rows(t, name_of(topic), json_object_get(topic, "partitions"));
+		add_config_rows(settings, name_of(topic), json_object_get(topic, "configs"));
+		if (is_tiered(topic))
+			add_size_rows(sizes, name_of(topic), json_object_get(topic, "partitions"));
+	}
+	print_table(t, true);
+	print_table(make_copy_table(topics), false);
+	print_table(sizes, false);
+	print_table(settings, false);
+}
+
+/* topic is NULL if the broker has left it out. */
+static int add_topic(json_t *topics, const char *name, const listed_topic *topic)
+{
+	if (!topic)
+		return kc_refused(name, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, STR_NULL);
+	if (topic->error_code != KAFKA_NONE)
+		return kc_refused(name, topic->error_code, STR_NULL);
+	json_t *parts = json_array();
+
+	for (int32_t i = 0; i < topic->partitions_n; i++) {
+		const listed_partition *p = &topic->partitions[i];
 
 		json_array_append_new(parts, json_pack("{si si si so so}", "partition", (int)p->partition_index,
 			"leader", (int)p->leader_id, "leader_epoch", (int)p->leader_epoch,
 			"replicas", ids(p->replica_nodes, p->replica_nodes_n),
 			"isr", ids(p->isr_nodes, p->isr_nodes_n)));
 	}
-	json_t *brokers = json_array();
-
-	for (int32_t i = 0; i < m.brokers_n; i++)
-		json_array_append_new(brokers, json_integer(m.brokers[i].node_id));
-	topic_offsets_add(k, topic, parts, unreachable);
-	topic_sizes_add_copies(k, topic, parts, brokers, unreachable);
-	json_decref(brokers);
-	add_partition_rows(t, topic, parts);
-	json_array_append_new(all, json_pack("{ss so so}", "name", topic, "configs", configs, "partitions", parts));
-	int status = topic_configs(k, topic, settings, configs);
-	const char *tiered = json_string_value(json_object_get(configs, "remote.storage.enable"));
-	bool is_tiered = false;
-
-	if (tiered && conf_parse_bool(conf_trim(str_of(tiered)), &is_tiered) && is_tiered) {
-		topic_sizes_add(k, topic, parts);
-		add_size_rows(sizes, topic, parts);
-	}
-	return status;
+	json_array_append_new(topics, json_pack("{ss s{} so}", "name", name, "configs", "partitions", parts));
+	return CLI_OK;
 }
 
-/* Those of clients, sorted. */
-static int all_names(struct kc *k, char ***ret, int *ret_n)
+static bool is_repeated(const struct cli *c, int arg)
 {
-	struct metadata_response m;
-	int err = kc_metadata(k, NULL, &m);
+	for (int earlier = 1; earlier < arg; earlier++)
+		if (strcmp(c->args[earlier], c->args[arg]) == 0)
+			return true;
+	return false;
+}
 
-	if (err != OK)
-		return kc_fail(k, "cannot list topics", err);
-	if (m.topics_n > 1)
-		qsort(m.topics, (size_t)m.topics_n, sizeof *m.topics, by_name);
-	*ret = mem_alloc(((size_t)m.topics_n + 1) * sizeof **ret);
-	for (int32_t i = 0; i < m.topics_n; i++)
-		if (!m.topics[i].is_internal)
-			(*ret)[(*ret_n)++] = mem_strdup(m.topics[i].name.p, (size_t)m.topics[i].name.len);
-	return CLI_OK;
+/* The named topics in their order, or else all but the internal ones. */
+static int add_topics(const struct cli *c, const struct metadata_response *list, json_t *topics)
+{
+	int status = CLI_OK;
+
+	for (int i = 1; i < c->n_args; i++) {
+		const listed_topic *topic = topic_list_find(list, str_of(c->args[i]));
+
+		if (!is_repeated(c, i) && add_topic(topics, c->args[i], topic) != CLI_OK)
+			status = CLI_FAILED;
+	}
+	for (int32_t i = 0; c->n_args == 1 && i < list->topics_n; i++) {
+		const listed_topic *topic = &list->topics[i];
+
+		if (!topic->is_internal && add_topic(topics, topic->name.p, topic) != CLI_OK)
+			status = CLI_FAILED;
+	}
+	return status;
 }
 
 static int describe(struct kc *k, const struct cli *c)
 {
-	int status = CLI_OK;
-	json_t *all = json_array(), *unreachable = json_object();
-	struct cli_table *t = cli_table_new(8, (const char *const[]){ "TOPIC", "PARTITION", ">LEADER",
-		"EPOCH", "REPLICAS", "ISR", ">START", ">END" });
-	struct cli_table *settings = cli_table_new(3, (const char *const[]){ "TOPIC", "CONFIG", "VALUE" });
-	struct cli_table *sizes = cli_table_new(5, (const char *const[]){ "TOPIC", "PARTITION", ">LOCAL-BYTES",
-		">TIER-BYTES", ">LOCAL-START" });
-	char **names = NULL;
-	int n = 0;
+	json_t *topics = json_array(), *tiered = json_array(), *topic;
+	struct metadata_response list;
+	size_t i;
+	int status = topic_list_load(k, c->args + 1, c->n_args - 1, &list);
 
-	if (c->n_args == 1)
-		status = all_names(k, &names, &n);
-	for (int a = 1; a < c->n_args + n && status != CLI_UNREACHABLE; a++) {
-		int st = describe_one(k, names ? names[a - 1] : c->args[a], t, settings, sizes, all, unreachable);
+	if (status == CLI_OK)
+		status = add_topics(c, &list, topics);
+	topic_offsets_add(k, topics);
+	topic_sizes_add_copies(k, topics, &list);
+	int configs_status = load_configs(k, topics);
 
-		status = st != CLI_OK ? st : status;
-	}
-	for (int i = 0; i < n; i++)
-		mem_free(names[i]);
-	mem_free(names);
-	json_decref(unreachable);
-	struct cli_table *copies = make_copy_table(all);
-
-	if (cli_json(c) || cli_table_rows(t) > 0) {
-		show(c, all, t);
+	json_array_foreach(topics, i, topic)
+		if (is_tiered(topic))
+			json_array_append(tiered, topic);
+	topic_sizes_add(k, tiered, &list);
+	json_decref(tiered);
+	if (cli_json(c)) {
+		cli_print_json(topics, JSON_INDENT(2));
 	} else {
-		json_decref(all);
-		cli_table_free(t);
+		print_description(topics);
+		json_decref(topics);
 	}
-	print_further_table(c, copies);
-	print_further_table(c, sizes);
-	print_further_table(c, settings);
-	return status;
+	return configs_status != CLI_OK ? configs_status : status;
 }
 
 struct setting {

@@ -126,14 +126,14 @@ static int64_t count_present_offsets(struct kc *k, const char *topic)
 
 	if (kc_metadata(k, topic, &m) != OK || m.topics_n != 1 || m.topics[0].error_code != KAFKA_NONE)
 		return -1;
-	json_t *partitions = json_array(), *unreachable = json_object();
+	json_t *partitions = json_array(), *topics = json_pack("[{ss sO}]", "name", topic, "partitions", partitions);
 	int64_t offsets = 0;
 
 	for (int32_t i = 0; i < m.topics[0].partitions_n; i++)
 		json_array_append_new(partitions,
 				      json_pack("{si si}", "partition", (int)m.topics[0].partitions[i].partition_index,
 						"leader", (int)m.topics[0].partitions[i].leader_id));
-	topic_offsets_add(k, topic, partitions, unreachable);
+	topic_offsets_add(k, topics);
 	for (size_t i = 0; i < json_array_size(partitions) && offsets >= 0; i++) {
 		const json_t *start = json_object_get(json_array_get(partitions, i), "start_offset");
 		const json_t *end = json_object_get(json_array_get(partitions, i), "end_offset");
@@ -144,7 +144,7 @@ static int64_t count_present_offsets(struct kc *k, const char *topic)
 			offsets = -1;
 	}
 	json_decref(partitions);
-	json_decref(unreachable);
+	json_decref(topics);
 	return offsets;
 }
 

@@ -19,7 +19,7 @@
 #include "errors.h"
 #include "tools/admin/admin_command.h"
 #include "tools/users/propagation.h"
-#include "topic_list.h"
+#include "topic_pattern.h"
 #include "wire/kafka_error.h"
 
 #define BIT(operation) (1U << (operation))

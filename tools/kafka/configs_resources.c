@@ -8,7 +8,7 @@
 #include "tools/admin/admin_command.h"
 #include "tools/admin/requests.h"
 #include "tools/admin/groups.h"
-#include "topic_list.h"
+#include "topic_pattern.h"
 #include "wire/kafka_error.h"
 
 #define RESOURCE_TOPIC 2
@@ -48,7 +48,7 @@ static void add_name(json_t *names, struct str name)
 static int add_topics(struct kc *k, json_t *names)
 {
 	struct metadata_response list;
-	int status = topic_list_load(k, NULL, true, &list);
+	int status = topic_pattern_select(k, NULL, true, &list);
 
 	for (int32_t i = 0; status == CLI_OK && i < list.topics_n; i++)
 		add_name(names, list.topics[i].name);

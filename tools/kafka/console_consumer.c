@@ -10,7 +10,7 @@
 #include "errors.h"
 #include "formatter.h"
 #include "tools/records/consume.h"
-#include "topic_list.h"
+#include "topic_pattern.h"
 #include "wire/kafka_error.h"
 
 /* options: moldau-kafka-tools.1 */
@@ -73,7 +73,7 @@ static bool subscribe(struct console *console, struct consumer *consumer, const 
 static int find_matching_topics(struct console *console, struct kc *k, struct consumer *consumer)
 {
 	struct metadata_response list;
-	int status = topic_list_load(k, console->pattern, console->reads_internal, &list);
+	int status = topic_pattern_select(k, console->pattern, console->reads_internal, &list);
 
 	for (int32_t i = 0; status == CLI_OK && i < list.topics_n; i++)
 		if (!subscribe(console, consumer, list.topics[i].name.p))

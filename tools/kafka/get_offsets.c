@@ -10,7 +10,7 @@
 #include "dispatch.h"
 #include "errors.h"
 #include "tools/route.h"
-#include "topic_list.h"
+#include "topic_pattern.h"
 #include "wire/kafka_error.h"
 
 /* options: moldau-kafka-tools.1 */
@@ -169,7 +169,7 @@ static int run(struct kc *k, const struct cli *c)
 {
 	struct rules rules = read_rules(c);
 	struct metadata_response list;
-	int status = topic_list_load(k, NULL, !cli_has(c, "exclude-internal-topics"), &list);
+	int status = topic_pattern_select(k, NULL, !cli_has(c, "exclude-internal-topics"), &list);
 
 	if (status == CLI_OK)
 		status = print_offsets(k, &rules, &list, read_time(c));

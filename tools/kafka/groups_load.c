@@ -4,7 +4,7 @@
 #include "errors.h"
 #include "groups.h"
 #include "tools/admin/admin_command.h"
-#include "topic_list.h"
+#include "tools/topic_list.h"
 #include "wire/kafka_error.h"
 
 typedef struct consumer_group_describe_response_assignment described_assignment;
@@ -109,7 +109,7 @@ static void copy_classic_group(struct kc *k, const struct describe_groups_respon
 static int fail(struct kc *k, int err, int16_t code)
 {
 	if (code == KAFKA_NONE)
-		return kc_fail(k, "cannot describe the group", err);
+		return kc_fail(k, "cannot describe the group", err != OK ? err : E_BAD);
 	kafka_groups_print_error("Executing consumer group command failed due to %s",
 				 errors_describe_exception(code, STR_NULL));
 	return CLI_FAILED;
@@ -117,15 +117,19 @@ static int fail(struct kc *k, int err, int16_t code)
 
 int kafka_groups_load(struct kc *k, const char *name, struct group_view *ret)
 {
-	const struct describe_groups_response_described_group *classic;
-	const struct consumer_group_describe_response_described_group *consumer;
+	struct str id = str_of(name);
+	const struct group_page page = { &ret->route, KC_RETRY, &id, 1 };
+	struct describe_groups_response classic_response;
+	struct consumer_group_describe_response consumer_response;
 	int16_t code;
 
 	*ret = (struct group_view){ route_to_group(name), .epoch = -1, .target_epoch = -1 };
-	int err = groups_request_classic(k, &ret->route, &code, &classic);
+	int err = groups_request_classic(k, &page, &classic_response, &code);
 
-	if (err != OK || code != KAFKA_NONE)
+	if (err != OK || code != KAFKA_NONE || classic_response.groups_n != 1)
 		return fail(k, err, code);
+	const struct describe_groups_response_described_group *classic = classic_response.groups;
+
 	if (classic->protocol_type.len > 0 && !str_is(classic->protocol_type, "consumer")) {
 		kafka_groups_print_error("GroupId %s is not a consumer group.", name);
 		return CLI_FAILED;
@@ -136,11 +140,11 @@ int kafka_groups_load(struct kc *k, const char *name, struct group_view *ret)
 	}
 	if (kc_version(k, KAFKA_CONSUMER_GROUP_DESCRIBE, 0) < 0)
 		return CLI_OK;
-	err = groups_request_consumer(k, &ret->route, &code, &consumer);
+	err = groups_request_consumer(k, &page, &consumer_response, &code);
 	if (code == KAFKA_GROUP_ID_NOT_FOUND)
 		return CLI_OK;
-	if (err != OK || code != KAFKA_NONE)
+	if (err != OK || code != KAFKA_NONE || consumer_response.groups_n != 1)
 		return fail(k, err, code);
-	copy_consumer_group(k, consumer, ret);
+	copy_consumer_group(k, consumer_response.groups, ret);
 	return CLI_OK;
 }

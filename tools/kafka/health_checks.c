@@ -10,7 +10,7 @@
 #include "errors.h"
 #include "os/clock_os.h"
 #include "tools/admin/admin_command.h"
-#include "topic_list.h"
+#include "topic_pattern.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 

@@ -1,7 +1,7 @@
 # Kafka's command line tools, which are other names of the moldau command.
 moldau_SOURCES += %D%/arguments.c %D%/arguments.h %D%/connection.c %D%/connection.h %D%/console_consumer.c \
 	%D%/console_producer.c %D%/dispatch.c %D%/dispatch.h %D%/errors.c %D%/errors.h %D%/formatter.c %D%/formatter.h \
-	%D%/health_checks.c %D%/line_reader.c %D%/line_reader.h %D%/tools.def %D%/topic_list.c %D%/topic_list.h \
+	%D%/health_checks.c %D%/line_reader.c %D%/line_reader.h %D%/tools.def %D%/topic_pattern.c %D%/topic_pattern.h \
 	%D%/topics.c %D%/topics.h %D%/topics_describe.c
 moldau_SOURCES += %D%/acls.c %D%/configs.c %D%/configs.h %D%/configs_clients.c %D%/configs_resources.c \
 	%D%/get_offsets.c %D%/groups.c %D%/groups.h %D%/groups_describe.c %D%/groups_load.c %D%/groups_offsets.c \

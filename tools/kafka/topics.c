@@ -229,7 +229,7 @@ static int print_names(const struct metadata_response *list)
 static int describe_by_id(struct kc *k, const struct cli *c, const struct uuid *id)
 {
 	struct metadata_response list;
-	int status = topic_list_load(k, NULL, !cli_has(c, "exclude-internal"), &list);
+	int status = topic_pattern_select(k, NULL, !cli_has(c, "exclude-internal"), &list);
 
 	if (status != CLI_OK)
 		return status;
@@ -258,7 +258,7 @@ static int run(struct kc *k, const struct cli *c)
 	if (!uuid_is_zero(&id))
 		return describe_by_id(k, c, &id);
 	struct topic_pattern *pattern = topic ? topic_pattern_new_list(c, str_of(topic)) : NULL;
-	int status = topic_list_load(k, pattern, !cli_has(c, "exclude-internal"), &list);
+	int status = topic_pattern_select(k, pattern, !cli_has(c, "exclude-internal"), &list);
 
 	topic_pattern_free(pattern);
 	if (status != CLI_OK)

@@ -2,7 +2,7 @@
 #ifndef TOOLS_KAFKA_TOPICS_H
 #define TOOLS_KAFKA_TOPICS_H
 
-#include "topic_list.h"
+#include "topic_pattern.h"
 
 /* Prints an error to the standard output, as Kafka's tool does. Returns CLI_FAILED. */
 int kafka_topics_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));

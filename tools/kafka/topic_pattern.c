@@ -1,13 +1,12 @@
-/* topic_list.c - see topic_list.h. */
+/* topic_pattern.c - see topic_pattern.h. */
 #define PCRE2_CODE_UNIT_WIDTH 8
-#include "topic_list.h"
+#include "topic_pattern.h"
 
 #include <pcre2.h>
 #include <stdlib.h>
 
 #include "arguments.h"
 #include "base/conf.h"
-#include "tools/admin/admin_command.h"
 
 struct topic_pattern {
 	pcre2_code *code;
@@ -63,61 +62,18 @@ void topic_pattern_free(struct topic_pattern *pattern)
 	mem_free(pattern);
 }
 
-struct str topic_list_keep(struct kc *k, struct str text)
+int topic_pattern_select(struct kc *k, const struct topic_pattern *pattern, bool with_internal,
+			 struct metadata_response *ret)
 {
-	if (text.len < 0)
-		return text;
-	char *copy = admin_command_alloc(k, (size_t)text.len, 1);
-
-	if (text.len > 0)
-		memcpy(copy, text.p, (size_t)text.len);
-	return (struct str){ copy, text.len };
-}
-
-static int compare_topics(const void *a, const void *b)
-{
-	return str_cmp(((const listed_topic *)a)->name, ((const listed_topic *)b)->name);
-}
-
-static int compare_partitions(const void *a, const void *b)
-{
-	const listed_partition *x = a, *y = b;
-
-	return (x->partition_index > y->partition_index) - (x->partition_index < y->partition_index);
-}
-
-int topic_list_load(struct kc *k, const struct topic_pattern *pattern, bool with_internal,
-		    struct metadata_response *ret)
-{
-	int err = kc_metadata_with_ids(k, ret);
+	int status = topic_list_load(k, NULL, 0, ret);
 	int32_t kept = 0;
 
-	if (err != OK)
-		return kc_fail(k, "cannot list topics", err);
 	for (int32_t i = 0; i < ret->topics_n; i++) {
-		listed_topic topic = ret->topics[i];
+		const listed_topic *topic = &ret->topics[i];
 
-		if (topic.name.len <= 0 || (topic.is_internal && !with_internal))
-			continue;
-		if (!topic_pattern_matches(pattern, topic.name))
-			continue;
-		topic.name = topic_list_keep(k, topic.name);
-		if (topic.partitions_n > 1)
-			qsort(topic.partitions, (size_t)topic.partitions_n, sizeof *topic.partitions,
-			      compare_partitions);
-		ret->topics[kept++] = topic;
+		if ((with_internal || !topic->is_internal) && topic_pattern_matches(pattern, topic->name))
+			ret->topics[kept++] = *topic;
 	}
 	ret->topics_n = kept;
-	if (kept > 1)
-		qsort(ret->topics, (size_t)kept, sizeof *ret->topics, compare_topics);
-	return CLI_OK;
-}
-
-const listed_topic *topic_list_find(const struct metadata_response *list, struct str name)
-{
-	const listed_topic key = { .name = name };
-
-	if (list->topics_n == 0)
-		return NULL;
-	return bsearch(&key, list->topics, (size_t)list->topics_n, sizeof key, compare_topics);
+	return status;
 }

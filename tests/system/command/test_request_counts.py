@@ -1,0 +1,77 @@
+"""The requests of the commands that describe do not grow with the number of topics and groups."""
+import json
+
+from harness.cluster import wait_for
+from harness.kafka_schema import Connection
+from harness.metrics import scrape, total
+from harness.sharewire import Member, coordinator_call
+from harness.txnwire import first_error
+
+COMMANDS = [("topics", "describe"), ("groups", "describe"), ("topics", "groups", "shared")]
+PARTITIONS = 3
+
+
+def count_requests(cluster):
+    page = scrape(cluster, "names=moldau")
+    return sum(total(page, "kafka_network_requestmetrics_requests_total", request=kind)
+               for kind in ("Metadata", "ListOffsets", "Other"))
+
+
+def commit(connection, group, offset):
+    """The group does not read the last partition, whose lag is therefore all of its records."""
+    partitions = [{"partition_index": p, "committed_offset": offset} for p in range(PARTITIONS - 1)]
+    topics = [{"name": "shared", "partitions": partitions}]
+    return not first_error(connection.call("OffsetCommit", 8, group_id=group, topics=topics))
+
+
+def run(cluster, *words):
+    return json.loads(cluster.moldau(*words, "--output", "json").stdout)
+
+
+def test_describing_many_topics_and_groups_takes_few_requests(replicated):
+    cluster, count = replicated(brokers=2), 150
+    names = [f"t{n:03}" for n in range(count)]
+
+    def addresses():
+        return [broker.address for broker in cluster.brokers.values()]
+
+    cluster.create_topic("shared", PARTITIONS)
+    with Connection(addresses()[0]) as connection:
+        assert not first_error(connection.call("CreateTopics", 5, timeout_ms=60_000, topics=[
+            {"name": name, "num_partitions": 1, "replication_factor": 1,
+             "configs": [{"name": "retention.ms", "value": f"1000000{name[1:]}"}]} for name in names]))
+    cluster.moldau("produce", names[-1], stdin="a\n")
+    for partition in range(PARTITIONS):
+        cluster.moldau("produce", "shared", "--partition", str(partition), stdin="a\n" * (count + partition))
+    coordinator_call(addresses, names[0], "DescribeGroups", 5, groups=[names[0]])
+    with Connection(addresses()[0]) as first, Connection(addresses()[1]) as second:
+        for n, name in enumerate(names):
+            wait_for("a commit", lambda n=n, name=name: commit(first, name, n) or commit(second, name, n))
+    for n in range(3):
+        Member(addresses, f"share-{n}", "member", names[0])
+        coordinator_call(addresses, f"consumer-{n}", "ConsumerGroupHeartbeat", 1, group_id=f"consumer-{n}",
+                         member_id="member", rebalance_timeout_ms=60_000, subscribed_topic_names=[names[1]],
+                         topic_partitions=[])
+    wait_for("all leaders", lambda: all(topic["partitions"][0]["end_offset"] is not None
+                                        for topic in run(cluster, "topics", "describe")))
+    outputs = []
+    for command in COMMANDS:
+        before = count_requests(cluster)
+        outputs.append(run(cluster, *command))
+        assert count_requests(cluster) - before < count / 2, command
+    topics, groups, of_topic = outputs
+
+    assert [(t["name"], t["configs"], t["partitions"][0]["end_offset"]) for t in topics[1:]] == [
+        (name, {"retention.ms": f"1000000{name[1:]}"}, int(name == names[-1])) for name in names]
+    assert [(p["start_offset"], p["end_offset"]) for p in topics[0]["partitions"]] == [
+        (0, count + p) for p in range(PARTITIONS)]
+    lags = {name: [count - n, count + 1 - n, count + 2] for n, name in enumerate(names)}
+    assert {g["group"]: [o["lag"] for o in g["offsets"]] for g in groups if g["group"] in lags} == lags
+    assert {g["group"]: len(g["members"]) for g in groups if g["group"] not in lags} == {
+        f"{kind}-{n}": 1 for kind in ("share", "consumer") for n in range(3)}
+    assert {g["group"]: g["lag"] for g in of_topic} == {name: sum(own) for name, own in lags.items()}
+
+    for kind, known in ("topics", "shared"), ("groups", names[0]):
+        result = cluster.moldau(kind, "describe", "absent", known, names[1], "--output", "json", check=False)
+        assert result.returncode == 1 and "absent" in result.stderr
+        assert [one.get("name", one.get("group")) for one in json.loads(result.stdout)] == [known, names[1]]
