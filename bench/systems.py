@@ -174,6 +174,7 @@ class Moldau(System):
         self.program = os.path.join(build, "moldau")
         self.metrics_port = free_port()
         self.settings = {"metrics.listeners": f"127.0.0.1:{self.metrics_port}"}
+        self.options: list[str] = []
 
     def log_dir(self, broker: int) -> str:
         return f"{self.dir}/data/broker" + (f"-{broker}" if len(self.brokers) > 1 else "")
@@ -181,6 +182,7 @@ class Moldau(System):
     def start(self) -> float:
         began = time.monotonic()
         options = [word for name, value in self.settings.items() for word in ("--set", f"{name}={value}")]
+        options += self.options
         self.launcher = self.spawn([self.program, "dev", "--dir", f"{self.dir}/data", "--port", str(self.port),
                                     "--brokers", str(len(self.brokers)), "--quorum", str(len(self.brokers)), *options])
         self.wait_healthy(partitions=0)
@@ -279,6 +281,7 @@ class Kafka(System):
                      "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", class_path]
         self.nodes: dict[int, subprocess.Popen[bytes]] = {}
         self.protocol = "PLAINTEXT"
+        self.controller_port = free_port()
 
     def log_dir(self, broker: int) -> str:
         return f"{self.dir}/{broker}"
@@ -291,7 +294,7 @@ class Kafka(System):
 
     def start(self) -> float:
         """Creating is formatting the directories and starting the nodes, until each broker lists all."""
-        began, port = time.monotonic(), free_port()
+        began, port = time.monotonic(), self.controller_port
         roles = {i: ("broker", f"{self.protocol}://127.0.0.{i}:{self.port}") for i in BROKERS}
         roles |= {10 + i: ("controller", f"CONTROLLER://127.0.0.{i}:{port}") for i in BROKERS}
         voters = ",".join(f"{10 + i}@127.0.0.{i}:{port}" for i in BROKERS)
