@@ -190,6 +190,43 @@ static void note_decoy_shapes(struct auth_state *s)
 			decoy_note_shape(&s->decoys[i], &s->users[u].credentials[i]);
 }
 
+static bool is_shape_in_use(const struct auth_state *s, int mechanism, const struct scram_credential *credential)
+{
+	struct decoy_shapes own = { .n = 0 };
+
+	decoy_note_shape(&own, credential);
+	for (uint32_t u = 0; u < s->users_n; u++) {
+		struct decoy_shapes other = { .n = 0 };
+
+		decoy_note_shape(&other, &s->users[u].credentials[mechanism]);
+		if (memcmp(&own, &other, sizeof own) == 0)
+			return true;
+	}
+	return false;
+}
+
+/*
+ * Follows the change of one user without reading all others. Returns false if that is needed after all: a shape has
+ * lost its last user, or there are so many shapes that the users' names decide which are kept.
+ */
+static bool update_decoy_shapes(struct auth_state *s, struct bytes before, struct bytes after)
+{
+	struct auth_user removed, added;
+	bool is_removed = before.len >= 0 && auth_decode_user(before, &removed);
+	bool is_added = after.len >= 0 && auth_decode_user(after, &added);
+
+	for (int i = 0; i < 2; i++) {
+		if (is_added)
+			decoy_note_shape(&s->decoys[i], &added.credentials[i]);
+		if (s->decoys[i].n == DECOY_SHAPES_MAX)
+			return false;
+		if (is_removed && removed.credentials[i].iterations != 0 &&
+		    !is_shape_in_use(s, i, &removed.credentials[i]))
+			return false;
+	}
+	return true;
+}
+
 /* Of an array with so many elements, which begins with these three. */
 static struct auth_origin read_origin(struct mp_reader *r, uint32_t elements)
 {
@@ -249,7 +286,7 @@ struct auth_state *auth_state_load(struct bytes snapshot)
 
 bool auth_state_update(struct auth_state *s, struct bytes changes)
 {
-	bool has_new_users = false;
+	bool has_current_shapes = true;
 
 	if (changes.len <= s->changes_bytes)
 		return true;
@@ -265,9 +302,10 @@ bool auth_state_update(struct auth_state *s, struct bytes changes)
 			edit_node(s, origin, before, REMOVE);
 		if (mp_ok(&r) && after.len >= 0)
 			edit_node(s, origin, after, INSERT);
-		has_new_users |= str_has_prefix(origin.path, STR("/users/"));
+		if (mp_ok(&r) && has_current_shapes && str_has_prefix(origin.path, STR("/users/")))
+			has_current_shapes = update_decoy_shapes(s, before, after);
 	}
-	if (has_new_users)
+	if (!has_current_shapes)
 		note_decoy_shapes(s);
 	return mp_ok(&r);
 }
