@@ -38,7 +38,7 @@ struct rules {
 struct found_offset {
 	char key[272];			/* TOPIC-PARTITION, by which Kafka's tool sorts */
 	const char *topic;
-	int32_t partition;
+	int32_t partition, leader;
 };
 
 static int64_t read_time(const struct cli *c)
@@ -117,15 +117,18 @@ static int compare_keys(const void *a, const void *b)
 	return strcmp(((const struct found_offset *)a)->key, ((const struct found_offset *)b)->key);
 }
 
-static int print_offset(struct kc *k, const struct found_offset *found, int64_t time)
+/* A partition for which its leader's response has an error is asked for again, alone and with retries. */
+static int print_offset(struct kc *k, const struct found_offset *found, const struct listed_offset *listed,
+			int64_t time)
 {
 	struct kafka_route route = route_to_partition(found->topic, found->partition);
-	int64_t offset = -1;
-	int16_t code;
+	int64_t offset = listed->offset;
+	int16_t code = listed->code;
+	int err = listed->err;
 
 	route.skip_offline = true;
-	int err = route_list_offset(k, &route, time, &code, &offset);
-
+	if (err != OK || code != KAFKA_NONE)
+		err = route_list_offset(k, &route, time, &code, &offset);
 	if (err != OK)
 		return kc_fail(k, "cannot look up an offset", err);
 	if (code != KAFKA_NONE) {
@@ -149,6 +152,7 @@ static int print_offsets(struct kc *k, const struct rules *rules, const struct m
 			struct found_offset found = { .topic = list->topics[t].name.p };
 
 			found.partition = list->topics[t].partitions[p].partition_index;
+			found.leader = list->topics[t].partitions[p].leader_id;
 			(void)snprintf(found.key, sizeof found.key, "%s-%d", found.topic, found.partition);
 			if (is_wanted(rules, list->topics[t].name, found.partition))
 				vector_push(v, n, capacity, found);
@@ -159,8 +163,17 @@ static int print_offsets(struct kc *k, const struct rules *rules, const struct m
 		return CLI_FAILED;
 	}
 	qsort(v, n, sizeof *v, compare_keys);
-	for (size_t i = 0; i < n && status != CLI_UNREACHABLE; i++)
-		status = max(status, print_offset(k, &v[i], time));
+	struct listed_offset *listed = mem_alloc(n * sizeof *listed);
+
+	for (size_t i = 0; i < n; i++)
+		listed[i] = (struct listed_offset){ v[i].topic, v[i].partition, .leader = v[i].leader };
+	route_list_offsets(k, listed, n, time, false);
+	for (size_t i = 0; i < n && status != CLI_UNREACHABLE; i++) {
+		int printed = print_offset(k, &v[i], &listed[i], time);
+
+		status = max(status, printed);
+	}
+	mem_free(listed);
 	mem_free(v);
 	return status;
 }

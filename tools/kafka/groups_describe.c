@@ -25,12 +25,13 @@ static int add_offset_row(struct kc *k, struct table *table, const char *group, 
 			  const struct group_member *member)
 {
 	struct kafka_route route = route_to_partition(progress->topic, progress->partition);
-	int64_t end = -1;
+	int64_t end = progress->end;
 	int16_t code;
+	int err = OK;
 
 	route.skip_offline = true;
-	int err = progress->leader != KC_ANY ? route_list_offset(k, &route, ROUTE_LATEST, &code, &end) : OK;
-
+	if (end < 0 && progress->leader != KC_ANY)
+		err = route_list_offset(k, &route, ROUTE_LATEST, &code, &end);
 	if (err != OK)
 		return kc_fail(k, "cannot look up the end offset", err);
 	table_add_text(table, str_of(group));
@@ -70,6 +71,20 @@ static int add_offset_rows(struct kc *k, struct table *table, const struct group
 	return status;
 }
 
+/* With one request for each leader. An end that stays unknown is asked for again when its row is added. */
+static void load_ends(struct kc *k, struct progress *v, uint32_t n)
+{
+	struct listed_offset *ends = mem_alloc(n * sizeof *ends);
+
+	groups_leaders(k, v, n);
+	for (uint32_t i = 0; i < n; i++)
+		ends[i] = (struct listed_offset){ v[i].topic, v[i].partition, .leader = v[i].leader };
+	route_list_offsets(k, ends, n, ROUTE_LATEST, false);
+	for (uint32_t i = 0; i < n; i++)
+		v[i].end = ends[i].offset;
+	mem_free(ends);
+}
+
 static int print_offsets(struct kc *k, struct group_view *group, bool is_verbose)
 {
 	const struct table_column columns[] = {
@@ -94,7 +109,7 @@ static int print_offsets(struct kc *k, struct group_view *group, bool is_verbose
 		for (int32_t i = 0; i < member->current.n; i++)
 			(void)groups_progress(&v, &n, member->current.v[i].topic, member->current.v[i].partition);
 	if (status == CLI_OK && n > 0) {
-		groups_leaders(k, v, n);
+		load_ends(k, v, n);
 		status = add_offset_rows(k, &table, group, v, n);
 	}
 	if (status == CLI_OK && n > 0)

@@ -3,6 +3,7 @@ import json
 
 from harness.cluster import wait_for
 from harness.kafka_schema import Connection
+from harness.kafka_scripts import run_tool
 from harness.metrics import scrape, total
 from harness.sharewire import Member, coordinator_call
 from harness.txnwire import first_error
@@ -29,7 +30,7 @@ def run(cluster, *words):
 
 
 def test_describing_many_topics_and_groups_takes_few_requests(replicated):
-    cluster, count = replicated(brokers=2), 150
+    cluster, count = replicated(brokers=2, plaintext=True), 150
     names = [f"t{n:03}" for n in range(count)]
 
     def addresses():
@@ -70,6 +71,11 @@ def test_describing_many_topics_and_groups_takes_few_requests(replicated):
     assert {g["group"]: len(g["members"]) for g in groups if g["group"] not in lags} == {
         f"{kind}-{n}": 1 for kind in ("share", "consumer") for n in range(3)}
     assert {g["group"]: g["lag"] for g in of_topic} == {name: sum(own) for name, own in lags.items()}
+
+    before = count_requests(cluster)
+    offsets = run_tool("kafka-get-offsets --topic t.*", cluster.bootstrap).stdout.split()
+    assert offsets == [f"{name}:0:{int(name == names[-1])}" for name in names]
+    assert count_requests(cluster) - before < count / 2
 
     for kind, known in ("topics", "shared"), ("groups", names[0]):
         result = cluster.moldau(kind, "describe", "absent", known, names[1], "--output", "json", check=False)
