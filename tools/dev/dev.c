@@ -598,6 +598,8 @@ static bool add_broker(struct dev *d, const struct cli *c, int id)
 	add_default(d, broker, "log.dirs=%s", broker_log_dir(d, id, text, sizeof text));
 	add_default(d, broker, "run.dir=%s", broker_run_dir(d, id, text, sizeof text));
 	add_default(d, broker, "quorum.bootstrap=%s", d->quorum_addresses);
+	if (cluster->is_shared)
+		add_default(d, broker, "join.new.quorum.enable=false");
 	if (cluster->identity[0]) {
 		add_default(d, broker, "quorum.tls.certificate=%s", cluster->identity);
 		add_default(d, broker, "quorum.tls.key=%s", cluster->identity);

@@ -303,6 +303,51 @@ bool agent_may_act(const struct agent *a)
 	       meta_restore_state(&m->restore, a->env->node_id) == RESTORE_DECLARED;
 }
 
+/* Whether this broker has replicas, and the quorum knows the topic of none of them. */
+static bool has_only_unknown_topics(struct agent *a)
+{
+	bool has_replica = false, has_known = false;
+	struct buf names;
+
+	if (log_list(a->env->disk, a->env->log_dir, &names) != OK)
+		return false;
+	for (size_t at = 0; at < names.len && !has_known; at += strlen((char *)names.p + at) + 1) {
+		const char *name = (char *)names.p + at;
+		struct log_path path;
+		int32_t partition;
+		struct str topic;
+		struct uuid id;
+
+		bell_beat(a->env->bells, agent_now_us(a) / 1000);
+		log_path_init(&path, a->env->log_dir);
+		log_path_add(&path, "/");
+		log_path_add(&path, name);
+		if (agent_parse_stray_name(name, &id, &partition)) {
+			has_known = meta_topic_by_id(a->m, &id) != NULL;
+		} else if (log_folder_is(name, &topic, &partition) &&
+			   log_topic_id_read(a->env->disk, path.s, &id) == OK) {
+			has_replica = true;
+			has_known = meta_topic_by_id(a->m, &id) != NULL;
+		}
+	}
+	buf_release(&names);
+	return has_replica && !has_known;
+}
+
+/*
+ * With a fixed cluster.id, a quorum that has lost its volumes looks like one that was restored from an early copy.
+ * Joining it would serve an empty cluster. Where nobody supervises a restore, the broker stops instead.
+ */
+static bool refuses_new_quorum(struct agent *a)
+{
+	if (!a->restore.lost || conf_bool(a->env->conf, "join.new.quorum.enable") || !has_only_unknown_topics(a))
+		return false;
+	agent_fail(a, SUPER_UNFIT, "the quorum has lost its metadata, and does not know this broker's topics",
+		   a->env->log_dir, "The records are intact. Start the quorum with its earlier volumes. For a new "
+				    "cluster, use an empty volume for this broker too.");
+	return true;
+}
+
 bool agent_follow_restore(struct agent *a, bool is_current)
 {
 	struct agent_restore *r = &a->restore;
@@ -313,7 +358,9 @@ bool agent_follow_restore(struct agent *a, bool is_current)
 		r->table_used = true;
 		return true;
 	}
-	if (is_current && !r->unchecked && a->m->zxid >= r->eras_zxid && !agent_is_outvoted(a))
+	if (!is_current || r->unchecked || a->m->zxid < r->eras_zxid)
+		return false;
+	if (!refuses_new_quorum(a) && !agent_is_outvoted(a))
 		take_step(a);
 	return false;
 }
