@@ -12,8 +12,10 @@
 
 /* The defaults of Confluent, Apache Kafka, Bitnami, Debezium and wurstmeister. make-rootfs has them too. */
 #define IMAGES_LOG_DIRS "/var/lib/kafka/data,/tmp/kraft-combined-logs,/tmp/kafka-logs,/bitnami/kafka/data,/kafka/data"
-/* Those of ZooKeeper in the images of Confluent, Apache ZooKeeper, Bitnami and Debezium. */
-#define ZOOKEEPER_DATA_DIRS "/var/lib/zookeeper/data,/data,/bitnami/zookeeper/data,/zookeeper/data"
+/* Those of ZooKeeper in the images of Confluent, Apache ZooKeeper, Bitnami, Debezium and wurstmeister. */
+#define ZOOKEEPER_DATA_DIRS \
+	"/var/lib/zookeeper/data,/data,/bitnami/zookeeper/data,/zookeeper/data," \
+	"/opt/zookeeper-3.4.13/data,/opt/zookeeper-3.4.6/data"
 
 struct search {
 	char log_dir[VOLUME_BYTES];
@@ -82,7 +84,8 @@ static bool check_new_volume(const struct search *search)
 	}
 	if (access(search->volume, W_OK | X_OK) == 0)
 		return true;
-	snprintf(hint, sizeof hint, "Let the user %u write to it, or mount the volume at /var/lib/moldau instead.",
+	snprintf(hint, sizeof hint, "Give it to the user %u with chown, or run the container as its owner, such as with "
+				    "`user: root` in a Compose file.",
 		 (unsigned)geteuid());
 	cli_error("cannot write to the volume for the data", search->volume, hint);
 	return false;

@@ -257,6 +257,13 @@ Test(kafka_variables, zookeeper)
 	accept_variables(LIST("ZOO_MY_ID=1", "ZOO_SERVERS=server.1=0.0.0.0:1:2;0.0.0.0:2182 server.2=b:1:2;2181"));
 	expect_membership(MEMBERSHIP_ZOOKEEPER_SERVER, 0, false, "1@container:1,2@b:1");
 	cr_assert_eq(result.membership.zookeeper.client_port, 2182);
+	for (int id = 1; id <= 2; id++) {
+		accept_variables(LIST(id == 1 ? "ZOO_MY_ID=1" : "ZOO_MY_ID=2",
+				      "ZOO_SERVERS=localhost:1:2,localhost:3:4"));
+		cr_assert_eq(result.membership.zookeeper.admin_port, id == 1 ? 8080 : 0);
+	}
+	accept_variables(LIST("KAFKA_ZOOKEEPER_CONNECT=localhost:22181,localhost:32181"));
+	cr_assert_eq(result.membership.zookeeper.connect_timeout_ms, 18000);
 	refuse_variables(LIST(ensembles[0][1]), "does not list this server");
 	refuse_variables(LIST("ZOO_ENABLE_AUTH=yes"), "ZOO_ENABLE_AUTH asks for");
 	accept_variables(LIST("ZOO_PORT=tcp://10.0.0.1:2181"));

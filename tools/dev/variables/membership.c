@@ -15,7 +15,7 @@
 #define SECRET_BYTES_MIN 16
 #define ZOOKEEPER_PORT 2181
 #define ZOOKEEPER_TIMEOUT_MS 18000		/* after which Kafka gives up too */
-#define LOCAL_ZOOKEEPER_TIMEOUT_MS 1000		/* on loopback there is no container to wait for */
+#define LOCAL_ZOOKEEPER_TIMEOUT_MS 1000		/* a single one on loopback is rarely another container */
 
 bool membership_host_is_loopback(struct str host)
 {
@@ -207,7 +207,7 @@ static bool translate_zookeeper_client(struct translation *t, struct variable *c
 	m->kind = MEMBERSHIP_ZOOKEEPER_CLIENT;
 	m->zookeeper.chroot = chroot.len > 0 ? chroot : STR("");
 	m->zookeeper.connect_timeout_ms = ZOOKEEPER_TIMEOUT_MS;
-	if (membership_host_is_loopback(str_of(m->nodes[0].host)))
+	if (m->nodes_n == 1 && membership_host_is_loopback(str_of(m->nodes[0].host)))
 		m->zookeeper.connect_timeout_ms = LOCAL_ZOOKEEPER_TIMEOUT_MS;
 	if (timeout && !conf_parse_int(conf_trim(str_of(timeout)), &m->zookeeper.connect_timeout_ms))
 		return translation_fail(t, "KAFKA_ZOOKEEPER_CONNECTION_TIMEOUT_MS must be a number");

@@ -22,6 +22,7 @@ static const char *const port_variables[] = { "ZOOKEEPER_CLIENT_PORT", "ZOO_PORT
 static const char *const id_variables[] = { "ZOOKEEPER_SERVER_ID", "ZOO_SERVER_ID", "ZOO_MY_ID", NULL };
 static const char *const servers_variables[] = { "ZOOKEEPER_SERVERS", "ZOO_SERVERS", NULL };
 static const char *const tick_variables[] = { "ZOOKEEPER_TICK_TIME", "ZOO_TICK_TIME", NULL };
+static const char *const admin_variables[] = { "ZOOKEEPER_ADMIN_SERVER_PORT", "ZOO_ADMIN_SERVER_PORT_NUMBER", NULL };
 static const char *const java_variables[] = { "KAFKA_OPTS", "SERVER_JVMFLAGS", "JVMFLAGS", "ZOO_CFG_EXTRA", NULL };
 
 /* Only a ZooKeeper service has these, besides those above. */
@@ -215,6 +216,17 @@ static bool translate_ensemble(struct translation *t, int64_t id, int64_t *clien
 	return true;
 }
 
+/* On the host's network, the servers of an ensemble would race for a default port. The first one gets it. */
+static bool is_first_on_its_host(const struct translation *t)
+{
+	const struct membership *m = &t->result->membership;
+
+	for (int i = 0; i < m->self; i++)
+		if (translation_is_local(t, m->nodes[i].host))
+			return false;
+	return true;
+}
+
 bool translate_zookeeper_server(struct translation *t)
 {
 	struct membership *m = &t->result->membership;
@@ -227,12 +239,14 @@ bool translate_zookeeper_server(struct translation *t)
 	if (!read_number(t, id_variables, INT32_MAX, &id) || !read_number(t, port_variables, 65535, &client_port))
 		return false;
 	if (!read_number(t, tick_variables, 600000, &m->zookeeper.tick_ms) ||
-	    !read_number(t, LIST("ZOOKEEPER_ADMIN_SERVER_PORT", "ZOO_ADMIN_SERVER_PORT_NUMBER"), 65535, &admin_port))
+	    !read_number(t, admin_variables, 65535, &admin_port))
 		return false;
 	if (!translate_security(t) || !translate_ensemble(t, id, &client_port))
 		return false;
 	m->zookeeper.client_port = (int)client_port;
-	if (!admin || !is_off(translation_environment(t, admin)))
+	if (admin && is_off(translation_environment(t, admin)))
+		return true;
+	if (find_name(t, admin_variables) || is_first_on_its_host(t))
 		m->zookeeper.admin_port = (int)admin_port;
 	return true;
 }
