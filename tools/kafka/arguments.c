@@ -180,7 +180,8 @@ void arguments_parse(struct cli *c, const struct tool_syntax *syntax, int argc, 
 	}
 	if (syntax->command)
 		check_command(c, syntax);
-	arguments_require(c, "bootstrap-server");
+	if (arguments_count(c, "bootstrap-controller") == 0)
+		arguments_require(c, "bootstrap-server");
 }
 
 /* ---- combinations of options ---- */

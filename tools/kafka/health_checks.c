@@ -10,6 +10,7 @@
 #include "errors.h"
 #include "os/clock_os.h"
 #include "tools/admin/admin_command.h"
+#include "tools/quorum/quorum.h"
 #include "topic_pattern.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
@@ -20,6 +21,7 @@
 /* options: moldau-kafka-tools.1 */
 static const struct cli_option quorum_options[] = {
 	{ "status", false, NULL, "print the leader, the voters and the observers" },
+	{ "bootstrap-controller", true, "HOST:PORT", "the quorum nodes to connect to, instead of brokers" },
 	{ NULL, false, NULL, NULL },
 };
 
@@ -275,6 +277,60 @@ static int describe_quorum(struct kc *k, const struct cli *c)
 	return print_quorum(cluster_id, &response);
 }
 
+static int64_t get_number(const json_t *object, const char *name)
+{
+	return json_integer_value(json_object_get(object, name));
+}
+
+/* Only the leader knows how far the voters are behind, and a node does not know the brokers. */
+static void print_node_status(const json_t *status)
+{
+	const json_t *member;
+	const char *separator = "";
+	size_t i;
+
+	printable_line(stdout, "ClusterId:              %s", json_string_value(json_object_get(status, "cluster_id")));
+	printf("LeaderId:               %" PRId64 "\n", get_number(status, "leader"));
+	printf("LeaderEpoch:            %" PRId64 "\n", get_number(status, "term"));
+	printf("HighWatermark:          %" PRId64 "\n", get_number(status, "committed"));
+	printf("CurrentVoters:          [");
+	json_array_foreach(json_object_get(status, "members"), i, member) {
+		const char *role = json_string_value(json_object_get(member, "role"));
+
+		if (strcmp(role, "learner") == 0 || strcmp(role, "observer") == 0)
+			continue;
+		printf("%s{\"id\": %" PRId64 "}", separator, get_number(member, "node"));
+		separator = ", ";
+	}
+	puts("]");
+}
+
+/* For the health check of a container without a broker. Quorum nodes do not speak Kafka's protocol. */
+static int describe_quorum_directly(const struct cli *c)
+{
+	static struct quorum quorum;	/* its loop and network last as long as the process */
+	static struct cli line;
+	const char *addresses = cli_value(c, "bootstrap-controller", "");
+	const json_t *status, *found = NULL;
+	size_t i;
+
+	line = (struct cli){ .program = c->program, .set = { { "quorum", addresses } }, .n_set = 1 };
+	if (quorum_open(&quorum, &line) != CLI_OK)
+		return CLI_FAILED;
+	json_t *statuses = quorum_read_statuses(&quorum);
+
+	json_array_foreach(statuses, i, status)
+		if (!json_object_get(status, "error") && get_number(status, "leader") >= 0)
+			found = status;
+	if (found)
+		print_node_status(found);
+	else
+		cli_error("no quorum node with a leader responds", addresses,
+			  "If the quorum has TLS, use --bootstrap-server, or moldau-health in a container.");
+	json_decref(statuses);
+	return found ? CLI_OK : CLI_FAILED;
+}
+
 int kafka_metadata_quorum(int argc, char **argv)
 {
 	static const struct tool_syntax syntax = {
@@ -289,7 +345,8 @@ int kafka_metadata_quorum(int argc, char **argv)
 
 	arguments_parse(&c, &syntax, argc, argv);
 	arguments_require(&c, "status");
-	return connection_run(&c, describe_quorum);
+	arguments_exclude(&c, "bootstrap-controller", "bootstrap-server");
+	return cli_has(&c, "bootstrap-controller") ? describe_quorum_directly(&c) : connection_run(&c, describe_quorum);
 }
 
 /* ---- cub, of Confluent's images ---- */

@@ -23,6 +23,8 @@ struct quorum {
 int quorum_open(struct quorum *q, const struct cli *c);
 /* Does any node answer a short question? False: said so. */
 bool quorum_answers(struct quorum *q);
+/* What `moldau quorum status --output json` prints. The caller frees it. */
+struct json_t *quorum_read_statuses(struct quorum *q);
 /* Each returns the exit status. */
 int quorum_status(struct quorum *q);
 /* add ID HOST:PORT, remove ID, transfer [ID], snapshot */

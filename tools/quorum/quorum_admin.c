@@ -204,7 +204,7 @@ static json_t *member_json(const struct member *m, bool leads)
 	return o;
 }
 
-static void print_json(const struct ask *v, int n)
+static json_t *statuses_json(const struct ask *v, int n)
 {
 	json_t *all = json_array();
 
@@ -229,7 +229,7 @@ static void print_json(const struct ask *v, int n)
 			json_array_append_new(members, member_json(&s->v[k], s->state == STATE_LEADER));
 		json_object_set_new(o, "members", members);
 	}
-	cli_print_json(all, JSON_INDENT(2));
+	return all;
 }
 
 /* What the node that knows most says about the members: the leader, else any. */
@@ -343,7 +343,7 @@ int quorum_status(struct quorum *q)
 	int answered = ask_all(q, v, cli_has(q->c, "timeout") ? q->timeout_us : STATUS_US);
 
 	if (cli_json(q->c))
-		print_json(v, q->n);
+		cli_print_json(statuses_json(v, q->n), JSON_INDENT(2));
 	else if (answered > 0)
 		print_table(v, q->n);
 	if (answered == 0)
@@ -351,6 +351,14 @@ int quorum_status(struct quorum *q)
 	int st = health(v, q->n);
 
 	return st == CLI_OK && answered < q->n ? CLI_FAILED : st;
+}
+
+json_t *quorum_read_statuses(struct quorum *q)
+{
+	static struct ask v[QUORUM_NODES_MAX];
+
+	(void)ask_all(q, v, STATUS_US);
+	return statuses_json(v, q->n);
 }
 
 static const struct {
