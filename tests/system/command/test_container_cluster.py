@@ -140,10 +140,25 @@ def test_brokers_wait_for_a_separate_controller_and_keep_their_data_if_it_loses_
     assert metadata("kafka2")["cluster_id"] == given["CLUSTER_ID"]
     written = produce("kafka1", "first")
     network.containers["controller9"].run("moldau-health && nc -z localhost 9093")
+    describe = "kafka-metadata-quorum.sh --bootstrap-controller localhost:9093 describe --status"
+    status = dict(re.findall(r"(\w+): +(.*)", network.containers["controller9"].run(describe)))
+    assert (status["LeaderId"], status["CurrentVoters"]) == ("9", '[{"id": 9}]')
+    assert network.containers["kafka1"].attempt(describe).returncode == 1
 
-    for name in "kafka1", "kafka2", "controller9":
+    # With the same CLUSTER_ID, one broker meets the empty quorum while it runs, and the other when it starts.
+    for name in "kafka2", "controller9":
         network.stop(name)
     os.rename("volume", "kept")
+    network.start("controller9", "kafka2")
+    for name in BROKERS[:2] * 2:
+        broker = network.containers[name]
+        if broker.process.returncode is not None:
+            network.start(name)  # as a restart policy does
+        assert broker.wait() != 0 and "the quorum has lost its metadata" in broker.log(), broker.log()
+        assert not list(broker.root.glob("var/lib/moldau/moldau-data/broker/*-stray"))
+    assert "\nready" not in network.containers["kafka2"].log()
+    network.stop("controller9")
+    shutil.rmtree("volume")
     del network.containers["controller9"].variables["CLUSTER_ID"]
     network.start("controller9", "kafka1")
     assert network.containers["kafka1"].wait() != 0
@@ -200,6 +215,7 @@ def test_the_image_replaces_an_ensemble_of_zookeeper():
     assert Path("volume/moldau-data/zookeeper").is_dir()
     official.run("moldau-health && nc -z localhost 2181 && zkServer.sh status && zkCli.sh ls /")
     official.run("cub zk-ready none:2181,zoo3:2181/kafka 30 && cub kafka-ready -b kafka1:9092 3 30")
+    official.run("cub kafka-ready -z zoo1:2181/kafka 3 30 && ! cub kafka-ready 4 0 -z zoo1:2181")
     assert official.run("echo ruok | nc -w 2 localhost 2181") == "imok"
     assert "ruok" in official.run("curl -fsS localhost:8080/commands/ruok")
     assert official.run("zookeeper-shell zoo1:2181 ls /brokers/ids") == "[1001, 1002, 1003]\n"
@@ -273,6 +289,9 @@ def test_a_secured_cluster_needs_a_secret_and_its_quorum_admits_nobody_else():
 def test_secured_brokers_join_the_image_in_place_of_zookeeper_only_with_a_secret():
     network = ContainerNetwork()
     zookeeper = network.add("zookeeper")  # known by its name alone
+    network.add("wurstmeister", {"ZOO_MY_ID": "1"}, mounts={"/opt/zookeeper-3.4.13/data": "volume"})
+    network.up("wurstmeister")
+    assert network.stop("wurstmeister") == 0 and Path("volume/moldau-data/zookeeper").is_dir()
     alone = network.add("kafka5", kraft("kafka5", "broker,controller", ["kafka5"]) | SASL)
     for name in BROKERS[:2]:
         network.add(name, with_zookeeper(name) | SASL, mounts={"/var/lib/kafka/data": f"volume-{name}"})

@@ -1,11 +1,16 @@
-"""Upgrades of hosts: a rolling one from the previous release, and one with all hosts stopped from an older release."""
+"""Upgrades of hosts: a rolling one from the previous release, and one with all hosts stopped from an older release.
+
+Also that of a container, whose volume the previous release's image has written.
+"""
 import os
 import subprocess
 from pathlib import Path
 
 import pytest
 
+from command.test_container_cluster import consume, kraft, produce, with_zookeeper
 from harness.cluster import BUILD
+from harness.container_network import ContainerNetwork
 from harness.isolated import isolated_with_users, sh
 from harness.machines import PATIENT, TOP, VERSION, Application, World, install_all, moldau, wait_healthy
 
@@ -130,3 +135,29 @@ def test_an_older_release_is_refused_before_any_restart_and_upgraded_with_all_ho
     application.stop()
     application.check_records()
     world.check_logs()
+
+
+@isolated_with_users
+def test_a_volume_of_the_previous_image_keeps_its_records():
+    given_id = {"CLUSTER_ID": "MkU3OEVBNTcwNTJENDM2Qk"}
+    services = {
+        "kafka1": (with_zookeeper("kafka1"), "/var/lib/kafka/data"),
+        "kafka2": (kraft("kafka2", "broker,controller", ["kafka2"]) | given_id, "/var/lib/kafka/data"),
+        "kafka3": (kraft("kafka3", "broker", ["controller9"]), "/var/lib/moldau"),
+    }
+    build = Path(os.environ["PREVIOUS_BUILD"])
+    subprocess.run([build.parent / "packaging/image/make-rootfs", build, "previous"], check=True)
+    network = ContainerNetwork()
+    images = {"old": os.path.abspath("previous"), "new": network.image}
+    network.add("zookeeper")
+    network.up("zookeeper")
+    for name, (variables, mount_point) in services.items():
+        written = []
+        for release, image in images.items():
+            network.image = image
+            network.add(f"{release}-{name}", variables | {"KAFKA_CREATE_TOPICS": "orders:3:1"}, aliases=[name],
+                        mounts={mount_point: f"volume-{name}"})
+            network.up(f"{release}-{name}")
+            written += produce(name, release)
+            assert consume(name) == sorted(written)
+            assert network.stop(f"{release}-{name}") == 0
