@@ -141,9 +141,9 @@ def test_an_older_release_is_refused_before_any_restart_and_upgraded_with_all_ho
 def test_a_volume_of_the_previous_image_keeps_its_records():
     given_id = {"CLUSTER_ID": "MkU3OEVBNTcwNTJENDM2Qk"}
     services = {
-        "kafka1": (with_zookeeper("kafka1"), "/var/lib/kafka/data"),
-        "kafka2": (kraft("kafka2", "broker,controller", ["kafka2"]) | given_id, "/var/lib/kafka/data"),
-        "kafka3": (kraft("kafka3", "broker", ["controller9"]), "/var/lib/moldau"),
+        "kafka1": (with_zookeeper("kafka1"), {"/var/lib/kafka/data": "kafkas-volume"}),
+        "kafka2": (kraft("kafka2", "broker,controller", ["kafka2"]) | given_id, {}),
+        "kafka3": (kraft("kafka3", "broker", ["controller9"]), {}),
     }
     build = Path(os.environ["PREVIOUS_BUILD"])
     subprocess.run([build.parent / "packaging/image/make-rootfs", build, "previous"], check=True)
@@ -151,12 +151,12 @@ def test_a_volume_of_the_previous_image_keeps_its_records():
     images = {"old": os.path.abspath("previous"), "new": network.image}
     network.add("zookeeper")
     network.up("zookeeper")
-    for name, (variables, mount_point) in services.items():
+    for name, (variables, mounts) in services.items():
         written = []
         for release, image in images.items():
             network.image = image
             network.add(f"{release}-{name}", variables | {"KAFKA_CREATE_TOPICS": "orders:3:1"}, aliases=[name],
-                        mounts={mount_point: f"volume-{name}"})
+                        mounts=mounts | {"/var/lib/moldau": f"volume-{name}"})
             network.up(f"{release}-{name}")
             written += produce(name, release)
             assert consume(name) == sorted(written)
