@@ -187,6 +187,8 @@ static int read_proposal(struct command *command, json_t **ret)
 	mem_free(text);
 	int status = *ret ? CLI_OK : admin_command_usage(path, "the file is not UTF-8");
 
+	if (len == 0)
+		return admin_command_usage(path, "the file is empty");
 	for (int i = 0; status == CLI_OK && (reference = cli_values(&command->cli, "reference", i)) != NULL; i++)
 		status = add_reference(command, reference, json_object_get(*ret, "references"));
 	return status;

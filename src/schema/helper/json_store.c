@@ -42,6 +42,9 @@ static const char *find_expectation(const char *keyword, const json_t *value)
 	struct decimal number;
 	bool is_number = exact_json_get_decimal(value, &number);
 
+	/* Avro schemas are often saved as .json files, which count as JSON Schema. */
+	if (strcmp(keyword, "type") == 0 && json_is_string(value) && strcmp(json_string_value(value), "record") == 0)
+		return "a type of JSON Schema, but record is Avro's. Give the schema's type as AVRO";
 	if (strcmp(keyword, "type") == 0 && !is_type_name(value) && !is_array_of(value, is_type_name))
 		return "null, boolean, integer, number, string, array or object, or an array of these names";
 	if (strcmp(keyword, "required") == 0 && !is_array_of(value, is_string))

@@ -118,6 +118,13 @@ def test_records_are_decoded_unasked_and_what_only_looks_like_one_stays_as_it_is
         assert "value_error" in read(cluster, topic, "-r", other.url)[2]
 
 
+def test_a_wrong_file_gets_a_message_that_names_the_cause(cluster, tmp_path):
+    for name, text, cause in ("empty.avsc", "", "the file is empty"), ("avro.json", record("a"), "as AVRO"):
+        (tmp_path / name).write_text(text)
+        result = cluster.moldau("schemas", "register", "wrong-value", str(tmp_path / name), check=False)
+        assert result.returncode != 0 and cause in result.stderr
+
+
 def test_the_command_outlasts_the_registrys_process(cluster, registry):
     registry.add("lasting-value", '"string"')
     cluster.kill9("registry")
