@@ -265,8 +265,8 @@ static void on_loopback_request(void *ctx, const struct http_request *request, s
 
 	if (name && is_public_name(address_split(str_of(name)).host))
 		registry_refuse(host->env->role, (struct registry_reply){ send_response, exchange }, REGISTRY_FORBIDDEN,
-				"On loopback without TLS, the registry is not served under a public name. Use localhost "
-				"in the URL, or in the Host header of your proxy.");
+				"On loopback without TLS, the registry is not served under a public name. Use "
+				"localhost in the URL, or in the Host header of your proxy.");
 	else
 		on_request(ctx, request, exchange);
 }

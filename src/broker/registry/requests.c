@@ -86,8 +86,8 @@ static struct str principal_of(const struct registry_request *r)
 
 static void audit(struct registry_request *r, const char *result)
 {
-	registry_audit(r->process, &(struct registry_event){ principal_of(r), r->peer, r->call->action, r->call->subject,
-							     r->call->detail, result });
+	registry_audit(r->process, &(struct registry_event){ principal_of(r), r->peer, r->call->action,
+							     r->call->subject, r->call->detail, result });
 }
 
 static void respond(struct registry_request *r)
