@@ -110,25 +110,117 @@ static struct str path_of(const void *record, struct record_kind kind)
 	return *(const struct str *)((const char *)record + kind.path_offset);
 }
 
+/* n if there is none. Two nodes can have the same record. */
+static uint32_t find_by_path(const char *v, uint32_t n, const void *record, struct record_kind kind)
+{
+	uint32_t at = find_position(record, v, n, kind.size, kind.compare);
+
+	while (at < n && !str_eq(path_of(v + at * kind.size, kind), path_of(record, kind)))
+		at++;
+	return at;
+}
+
 /* Returns the array. Its capacity is at least the next power of two, so it need not be stored. */
 static void *edit_records(void *records, uint32_t *n, const void *record, struct record_kind kind, enum edit edit)
 {
-	uint32_t at = edit == APPEND ? *n : find_position(record, records, *n, kind.size, kind.compare);
 	char *v = records;
 
 	if (edit == REMOVE) {
-		/* Two nodes can have the same record. */
-		while (at < *n && !str_eq(path_of(v + at * kind.size, kind), path_of(record, kind)))
-			at++;
+		uint32_t at = find_by_path(v, *n, record, kind);
+
 		if (at < *n)
 			memmove(v + at * kind.size, v + (at + 1) * kind.size, (--*n - at) * kind.size);
 		return v;
 	}
+	uint32_t at = edit == APPEND ? *n : find_position(record, records, *n, kind.size, kind.compare);
+
 	if ((*n & (*n - 1)) == 0)
 		v = mem_resize(v, (*n ? (size_t)*n * 2 : 1) * kind.size);
 	memmove(v + (at + 1) * kind.size, v + at * kind.size, ((*n)++ - at) * kind.size);
 	memcpy(v + at * kind.size, record, kind.size);
 	return v;
+}
+
+static void sort(void *v, uint32_t n, size_t size, compare_fn *compare)
+{
+	if (n > 1)
+		qsort(v, n, size, compare);
+}
+
+/*
+ * One request may create or delete hundreds of ACLs. Moving half of the array for each would make that cost grow with
+ * the ACLs that are already there, so the edits are collected, and each ACL then moves at most twice.
+ */
+struct acl_edits {
+	struct acl *added;
+	uint32_t *removed;		/* positions in the state's array */
+	uint32_t added_n, added_capacity, removed_n, removed_capacity;
+};
+
+static void note_acl_edit(const struct auth_state *s, struct acl_edits *edits, const struct acl *acl, enum edit edit)
+{
+	if (edit != REMOVE) {
+		vector_push(edits->added, edits->added_n, edits->added_capacity, *acl);
+		return;
+	}
+	for (uint32_t i = 0; i < edits->added_n; i++)
+		if (str_eq(edits->added[i].origin.path, acl->origin.path)) {
+			edits->added[i] = edits->added[--edits->added_n];
+			return;
+		}
+	uint32_t at = find_by_path((const char *)s->acls, s->acls_n, acl, RECORD_KIND(struct acl, auth_compare_acls));
+
+	if (at < s->acls_n)
+		vector_push(edits->removed, edits->removed_n, edits->removed_capacity, at);
+}
+
+static int compare_positions(const void *a, const void *b)
+{
+	uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
+
+	return (x > y) - (x < y);
+}
+
+static void remove_acls(struct auth_state *s, uint32_t *positions, uint32_t n)
+{
+	uint32_t gap = 0;
+
+	sort(positions, n, sizeof *positions, compare_positions);
+	for (uint32_t i = 0; i < n; i++) {
+		uint32_t first = positions[i] + 1, end = i + 1 < n ? positions[i + 1] : s->acls_n;
+
+		if (end < first)	/* the position is listed again */
+			continue;
+		gap++;
+		memmove(&s->acls[first - gap], &s->acls[first], (end - first) * sizeof *s->acls);
+	}
+	s->acls_n -= gap;
+}
+
+static void insert_acls(struct auth_state *s, struct acl *added, uint32_t n)
+{
+	uint32_t end = s->acls_n;
+
+	if (n == 0)
+		return;
+	sort(added, n, sizeof *added, auth_compare_acls);
+	s->acls_n += n;
+	vector_resize(s->acls, s->acls_n);
+	while (n-- > 0) {
+		uint32_t at = find_position(&added[n], s->acls, end, sizeof *added, auth_compare_acls);
+
+		memmove(&s->acls[at + n + 1], &s->acls[at], (end - at) * sizeof *added);
+		s->acls[at + n] = added[n];
+		end = at;
+	}
+}
+
+static void apply_acl_edits(struct auth_state *s, struct acl_edits *edits)
+{
+	remove_acls(s, edits->removed, edits->removed_n);
+	insert_acls(s, edits->added, edits->added_n);
+	mem_free(edits->removed);
+	mem_free(edits->added);
 }
 
 static void edit_single_node(struct auth_state *s, struct auth_origin origin, struct bytes value, bool exists)
@@ -149,7 +241,8 @@ static void edit_single_node(struct auth_state *s, struct auth_origin origin, st
 	}
 }
 
-static void edit_node(struct auth_state *s, struct auth_origin origin, struct bytes value, enum edit edit)
+static void edit_node(struct auth_state *s, struct acl_edits *acls, struct auth_origin origin, struct bytes value,
+		      enum edit edit)
 {
 	struct str path = origin.path;
 	struct acl acl;
@@ -159,7 +252,7 @@ static void edit_node(struct auth_state *s, struct auth_origin origin, struct by
 
 	if (str_has_prefix(path, STR("/acls/")) && auth_decode_acl(value, &acl)) {
 		acl.origin = origin;
-		s->acls = edit_records(s->acls, &s->acls_n, &acl, RECORD_KIND(struct acl, auth_compare_acls), edit);
+		note_acl_edit(s, acls, &acl, edit);
 		if (acl.pattern == ACL_PREFIXED)
 			s->prefix_lengths[acl.name.len / 64] |= UINT64_C(1) << acl.name.len % 64;
 	} else if (str_has_prefix(path, STR("/users/")) && auth_decode_user(value, &user)) {
@@ -247,12 +340,6 @@ static struct mp_reader open_copy(struct auth_state *s, struct bytes data)
 	return mp_of(copy, (size_t)data.len);
 }
 
-static void sort(void *v, uint32_t n, size_t size, compare_fn *compare)
-{
-	if (n > 1)
-		qsort(v, n, size, compare);
-}
-
 struct auth_state *auth_state_load(struct bytes snapshot)
 {
 	if (snapshot.len <= 0)
@@ -263,19 +350,20 @@ struct auth_state *auth_state_load(struct bytes snapshot)
 	for (int d = 0; d < AUTH_DIRECTORY_N; d++)
 		s->directory_versions[d] = -1;
 	struct mp_reader r = open_copy(s, snapshot);
+	struct acl_edits acls = { 0 };
 
 	for (uint32_t n = mp_array(&r); n > 0 && mp_ok(&r); n--) {
 		struct auth_origin origin = read_origin(&r, 4);
 		struct bytes value = mp_bin(&r);
 
 		if (mp_ok(&r))
-			edit_node(s, origin, value, APPEND);
+			edit_node(s, &acls, origin, value, APPEND);
 	}
+	apply_acl_edits(s, &acls);
 	if (!mp_end(&r)) {
 		auth_state_free(s);
 		return NULL;
 	}
-	sort(s->acls, s->acls_n, sizeof *s->acls, auth_compare_acls);
 	sort(s->users, s->users_n, sizeof *s->users, compare_names);
 	sort(s->quotas, s->quotas_n, sizeof *s->quotas, auth_compare_quotas);
 	sort(s->keys, s->keys_n, sizeof *s->keys, compare_keys);
@@ -292,6 +380,7 @@ bool auth_state_update(struct auth_state *s, struct bytes changes)
 		return true;
 	struct bytes unseen = { changes.p + s->changes_bytes, changes.len - s->changes_bytes };
 	struct mp_reader r = open_copy(s, unseen);
+	struct acl_edits acls = { 0 };
 
 	s->changes_bytes = changes.len;
 	while (mp_ok(&r) && !mp_end(&r)) {
@@ -299,12 +388,13 @@ bool auth_state_update(struct auth_state *s, struct bytes changes)
 		struct bytes before = mp_bin(&r), after = mp_bin(&r);
 
 		if (mp_ok(&r) && before.len >= 0)
-			edit_node(s, origin, before, REMOVE);
+			edit_node(s, &acls, origin, before, REMOVE);
 		if (mp_ok(&r) && after.len >= 0)
-			edit_node(s, origin, after, INSERT);
+			edit_node(s, &acls, origin, after, INSERT);
 		if (mp_ok(&r) && has_current_shapes && str_has_prefix(origin.path, STR("/users/")))
 			has_current_shapes = update_decoy_shapes(s, before, after);
 	}
+	apply_acl_edits(s, &acls);
 	if (!has_current_shapes)
 		note_decoy_shapes(s);
 	return mp_ok(&r);

@@ -325,6 +325,37 @@ Test(auth_state, users_follow_their_changes_across_snapshots)
 	auth_cache_release(&cache);
 }
 
+Test(auth_state, acls_follow_many_changes_at_once)
+{
+	struct auth_cache cache = { 0 };
+	struct auth_state *state = NULL;
+	struct rng rng;
+
+	rng_init(&rng, 1);
+	for (int step = 0; step < 8 * AUTH_CHANGES_MAX; step++) {
+		char name[] = { (char)('a' + rng_below(&rng, 26)), (char)('a' + rng_below(&rng, 2)), 0 };
+		struct acl acl = { .resource = ACL_TOPIC, .pattern = ACL_LITERAL, .name = str_of(name),
+				   .principal = STR("User:x"), .host = STR("*"), .operation = ACL_READ,
+				   .permission = ACL_ALLOW };
+		char path[AUTH_PATH_MAX];
+		struct buf value;
+
+		buf_init(&value, ROOM);
+		auth_encode_acl(crypto_os(), &acl, &value, path);
+		if (rng_below(&rng, 4) == 0)	/* another node with the same record */
+			path[strlen(path) - 1] = '!';
+		cr_assert_eq(auth_cache_apply(&cache, (struct auth_origin){ .path = str_of(path) },
+					      rng_below(&rng, 2) ? BYTES_NULL : bytes_of_buf(&value)),
+			     OK);
+		buf_release(&value);
+		if (rng_below(&rng, 25) == 0)
+			state = follow(&cache, state);
+	}
+	cr_assert_gt(state->acls_n, 10);
+	auth_state_free(state);
+	auth_cache_release(&cache);
+}
+
 /* Runs a request, applies its batch as the quorum would, and returns the new state. */
 static struct auth_state *commit(struct auth_cache *cache, struct auth_state *state, int16_t key, const void *request)
 {
