@@ -228,6 +228,7 @@ class Declared(Scene):
 class KafkaTools(Scene):
     """Each of Kafka's runs starts a JVM with the options of kafka-run-class.sh, but without that script."""
     sizes, size_text = (3, 30), "partitions"
+    peer_size_max = 3       # the start of the JVM is nearly all of its time
 
     def prepare(self) -> None:
         self.create_topics(["orders"], self.size)

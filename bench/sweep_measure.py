@@ -26,7 +26,8 @@ from harness.txnwire import RETRIABLE, first_error
 from systems import Kafka, Moldau, System, cpu_seconds
 
 PASS_S, PASSES, MEASURE_S = 0.2, 3, 1.5
-WARM_UP_S = 4
+SLOW_PASS_S = 3
+WARM_UP_S = 3
 STEP_LIMIT_S = 60
 TOPICS_AT_ONCE = 500
 ALWAYS_DECODED_BYTES = 200
@@ -96,9 +97,9 @@ def time_pass(step: Step, units: float, clock: Clock, seconds: float = PASS_S) -
 
 
 def measure(step: Step, units: float, clock: Clock) -> Cost:
-    """The median of the passes. The first only fills the caches, unless it leaves no time for another."""
+    """The median of the passes. The first only fills the caches, unless it is so slow that they do not matter."""
     began, passes = time.monotonic(), [time_pass(step, units, clock)]
-    while len(passes) <= PASSES and time.monotonic() - began < MEASURE_S:
+    while len(passes) <= PASSES and time.monotonic() - began < (MEASURE_S if passes[1:] else SLOW_PASS_S):
         passes.append(time_pass(step, units, clock))
     passes = passes[1:] or passes
     return Cost(statistics.median(p.cpu for p in passes), statistics.median(p.elapsed for p in passes))
@@ -251,7 +252,7 @@ class Scene:
     """Moldau gets a new broker for each scene and size. Kafka's stays, so a scene deletes its topics at the end."""
     sizes: ClassVar[tuple[int, int]]
     size_text: ClassVar[str]
-    kafka_size_max: ClassVar[float] = float("inf")
+    peer_size_max: ClassVar[float] = float("inf")
 
     def __init__(self, system: Any, size: int, peers: dict[str, str]) -> None:
         self.system, self.size, self.peers, self.stack = system, size, peers, contextlib.ExitStack()

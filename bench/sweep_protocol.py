@@ -179,6 +179,14 @@ class Backlog(Scene):
     def fetch_tls(self) -> Work:
         return self.fetch_all(self.stack.enter_context(self.connect_with_tls()))
 
+
+class Connections(Scene):
+    sizes, size_text = (20, 200), "connections open"
+
+    def prepare(self) -> None:
+        for _ in range(self.size):
+            self.stack.enter_context(self.connect_with_tls())
+
     @row("TLS handshake and Metadata", "connection", "Kafka")
     def connect_tls(self) -> Work:
         """The client offers its last session, as Java's does."""
@@ -324,7 +332,7 @@ class Access(Scene):
 
 class Topics(Scene):
     sizes, size_text = (1000, 10_000), "topics"
-    kafka_size_max = 1000       # it takes minutes to create and delete more
+    peer_size_max = 1000       # it takes minutes to create and delete more
 
     def prepare(self) -> None:
         self.names = make_names("topic", self.size)

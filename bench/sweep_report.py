@@ -7,6 +7,7 @@ from sweep_measure import Cost, Row
 
 RATIO_AIM, FLOOR_AIM = 2, 1.25
 GROWTH_NOISE = 1.5      # caches and the idle processes of a larger broker explain this much
+TABLE_ROWS_MIN = 15
 
 
 @dataclasses.dataclass
@@ -96,12 +97,17 @@ def format_cells(result: Result, has_old: bool) -> list[str]:
 
 
 def format_table(results: list[Result]) -> str:
-    """The largest size of each row, worst first. Of Kafka's command line tools, only the worst is listed."""
+    """At the larger size, worst first: all rows that miss an aim, the next ones, and the worst of Kafka's tools."""
     largest = sorted({result.row.name: result for result in results}.values(), key=Result.score)
-    tools = [result for result in largest if result.row.name.startswith("kafka-")]
+    shown = largest[:max(TABLE_ROWS_MIN, sum(result.score() < 1 for result in largest))]
+    tools = [result for result in largest[len(shown):] if result.row.name.startswith("kafka-")]
+    if tools:
+        shown.append(min(tools, key=lambda tool: tool.with_peer().ratio("peer", "elapsed") or 0))
     has_old = any("old" in result.costs for result in results)
     titles = ["Work", "Moldau's CPU", "Peer", "CPU ratio", "Elapsed ratio", "Over the floor", "Growth"]
     titles += ["Gain over the old build"] * has_old
-    rows = [format_cells(result, has_old) for result in largest if all(result is not tool for tool in tools[1:])]
-    lines = ["| " + " | ".join(cells) + " |" for cells in (titles, *rows)]
-    return "\n".join([lines[0], "|---" * len(titles) + "|", *lines[1:]])
+    lines = ["| " + " | ".join(cells) + " |" for cells in (titles, *(format_cells(row, has_old) for row in shown))]
+    lines.insert(1, "|---" * len(titles) + "|")
+    if len(shown) < len(largest):
+        lines += ["", f"The other {len(largest) - len(shown)} rows meet their aims."]
+    return "\n".join(lines)
