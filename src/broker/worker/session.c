@@ -175,12 +175,15 @@ static void refresh_credentials(struct worker *w)
 	if (!security_refresh(w->env))
 		return;
 	throttle_review(w);
-	for (struct conn *c = w->conns; c; c = c->next)
-		if (!c->closing && is_revoked(w->env->security, &c->session)) {
-			session_log(c, "a connection is closed because its credential was revoked", c->session.names,
-				    NULL);
+	for (struct conn *c = w->conns; c; c = c->next) {
+		if (c->closing || c->session.is_revoked || !is_revoked(w->env->security, &c->session))
+			continue;
+		session_log(c, "a connection is closed because its credential was revoked", c->session.names, NULL);
+		c->session.is_revoked = true;
+		/* A user that deletes itself would otherwise be told that this has failed. */
+		if (!c->first || c->first->api->key != KAFKA_ALTER_USER_SCRAM_CREDENTIALS)
 			conn_abort(c);
-		}
+	}
 }
 
 /* The list of connections has the newest first. */
@@ -249,7 +252,8 @@ void session_check_all(struct worker *w)
 		return;
 	w->login_check_us = now + 1000000;
 	for (struct conn *c = w->conns; c; c = c->next)
-		if (session_is_logging_in(&c->session) && now > c->session.deadline_us)
+		if ((session_is_logging_in(&c->session) && now > c->session.deadline_us) ||
+		    (c->session.is_revoked && !c->first))
 			conn_abort(c);
 }
 
@@ -264,7 +268,7 @@ bool session_permits(struct req *q)
 		return true;
 	refresh_credentials(q->w);
 	/* Without the cluster's ACLs, allow.everyone.if.no.acl.found would let everybody in. */
-	if (c->closing || (security->settings.secured && security->generation == 0))
+	if (c->closing || s->is_revoked || (security->settings.secured && security->generation == 0))
 		return false;
 	if (s->over_limit && s->phase == SESSION_NEW)
 		return key == KAFKA_API_VERSIONS || key == KAFKA_SASL_HANDSHAKE;

@@ -38,6 +38,7 @@ struct session {
 	enum sasl_mechanism mechanism;
 	int64_t user_created;		/* of a stored user, as in its origin */
 	bool over_limit;		/* SESSION-4; false after the login */
+	bool is_revoked;		/* it gets only the response that it waits for */
 	uint32_t audited_commits;	/* counted by audit.c */
 	uint64_t audited_commits_since_us;
 	struct sasl_server *exchange;	/* NULL: none, or a request has it while a password is hashed */

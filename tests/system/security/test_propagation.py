@@ -61,7 +61,7 @@ def test_a_user_that_deletes_itself_waits_for_the_other_broker(cluster):
             deletion = pool.submit(cluster.command, "SCRAM", boss, "users", "delete", "boss")
             wait_for("the deletion", lambda: not can_log_in(cluster, cluster.brokers[1], "boss", "secret"))
             assert can_log_in(cluster, cluster.brokers[2], "boss", "secret")
-            assert not concurrent.futures.wait([deletion], timeout=1).done
+            assert not concurrent.futures.wait([deletion], timeout=1).done, deletion.result()
         assert deletion.result().returncode == 0, deletion.result()
     assert not can_log_in(cluster, cluster.brokers[2], "boss", "secret")
 
