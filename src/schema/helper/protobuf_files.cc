@@ -116,10 +116,19 @@ bool restore_map_entries(pb::RepeatedPtrField<pb::DescriptorProto> *messages)
 	return has_any;
 }
 
+/* Only LF ends a comment for the tokenizer, so a file with CR alone would end at its first one. */
+std::string end_lines_with_lf(std::string text)
+{
+	for (size_t at = text.find('\r'); at != std::string::npos; at = text.find('\r', at + 1))
+		if (text[at + 1] != '\n')
+			text[at] = '\n';
+	return text;
+}
+
 /* A registry has a schema as source text, or as a FileDescriptorProto in base64. */
 bool parse_file(const std::string &text, protobuf_source *ret, first_error *error)
 {
-	const std::string parsable = hide_map_entries(text);
+	const std::string parsable = hide_map_entries(end_lines_with_lf(text));
 	pb::io::ArrayInputStream input(parsable.data(), static_cast<int>(parsable.size()));
 	pb::io::Tokenizer tokenizer(&input, error);
 	pb::compiler::Parser parser;

@@ -125,6 +125,12 @@ def test_a_descriptor_is_stored_as_text_and_normalizes_like_its_source(process):
     expect(process.check(define("PROTOBUF", descriptor), define("PROTOBUF", ORDER)), None)
 
 
+@pytest.mark.parametrize("end", ["\r", "\r\n"])
+def test_a_comment_ends_at_any_line_end(process, end):
+    text = 'syntax = "proto3";\nmessage A {} // first\nmessage B {}\n'
+    assert store(process, "PROTOBUF", text.replace("\n", end)) == store(process, "PROTOBUF", text)
+
+
 def test_normalizing_unifies_the_spellings_of_an_option(process):
     respelled = ORDER.replace('(confluent.field_meta) = {tags: "PII"}', "(confluent.field_meta).tags = 'PII'")
     assert store(process, "PROTOBUF", respelled) != store(process, "PROTOBUF", ORDER)
