@@ -153,17 +153,48 @@ static int list(struct kc *k, const struct cli *c)
 	return status;
 }
 
-struct progress *groups_progress(struct progress **v, uint32_t *n, struct str topic, int32_t partition)
+static struct progress *append_progress(struct progress **v, uint32_t *n, struct str topic, int32_t partition)
 {
-	for (uint32_t i = 0; i < *n; i++)
-		if ((*v)[i].partition == partition && str_is(topic, (*v)[i].topic))
-			return &(*v)[i];
 	*v = mem_resize(*v, (*n + 1) * sizeof **v);
 	struct progress *p = &(*v)[(*n)++];
 	*p = (struct progress){ .partition = partition, .leader = KC_ANY, .offset = -1, .end = -1, .lag = -1,
 				.leader_epoch = -1 };
 	snprintf(p->topic, sizeof p->topic, "%.*s", (int)topic.len, topic.p);
 	return p;
+}
+
+struct progress *groups_progress(struct progress **v, uint32_t *n, struct str topic, int32_t partition)
+{
+	for (uint32_t i = 0; i < *n; i++)
+		if ((*v)[i].partition == partition && str_is(topic, (*v)[i].topic))
+			return &(*v)[i];
+	return append_progress(v, n, topic, partition);
+}
+
+/* Returns the position that the partition already has, or else notes this one. */
+static uint32_t note_position(json_t *positions, struct str topic, int32_t partition, uint32_t position)
+{
+	char key[300];
+
+	(void)snprintf(key, sizeof key, "%d:%.*s", partition, (int)topic.len, topic.p);
+	const json_t *known = json_object_get(positions, key);
+
+	if (known)
+		return (uint32_t)json_integer_value(known);
+	json_object_set_new_nocheck(positions, key, json_integer(position));
+	return position;
+}
+
+struct progress *groups_progress_of(struct loaded_group *group, struct str topic, int32_t partition)
+{
+	if (!group->positions) {
+		group->positions = json_object();
+		for (uint32_t i = 0; i < group->n; i++)
+			(void)note_position(group->positions, str_of(group->v[i].topic), group->v[i].partition, i);
+	}
+	uint32_t position = note_position(group->positions, topic, partition, group->n);
+
+	return position < group->n ? &group->v[position] : append_progress(&group->v, &group->n, topic, partition);
 }
 
 bool groups_decode_assignment(struct kc *k, struct bytes b, struct consumer_protocol_assignment *ret)
@@ -200,16 +231,18 @@ void groups_leaders(struct kc *k, struct progress *v, uint32_t n)
 static void add_other_partitions(const struct metadata_response *list, struct loaded_group *group)
 {
 	uint32_t known = group->n;
+	json_t *seen = json_object();
 
-	groups_sort(group->v, known);
 	for (uint32_t i = 0; i < known; i++) {
-		if (i > 0 && strcmp(group->v[i].topic, group->v[i - 1].topic) == 0)
-			continue;
 		const listed_topic *topic = topic_list_find(list, str_of(group->v[i].topic));
 
-		for (int32_t p = 0; topic && p < topic->partitions_n; p++)
-			(void)groups_progress(&group->v, &group->n, topic->name, topic->partitions[p].partition_index);
+		if (!topic || json_object_get(seen, topic->name.p))
+			continue;
+		json_object_set_new_nocheck(seen, topic->name.p, json_true());
+		for (int32_t p = 0; p < topic->partitions_n; p++)
+			(void)groups_progress_of(group, topic->name, topic->partitions[p].partition_index);
 	}
+	json_decref(seen);
 	for (uint32_t i = known; i < group->n; i++)
 		group->v[i].is_unread = true;
 }
@@ -464,8 +497,7 @@ static int show_groups(struct kc *k, struct loaded_group *groups, size_t n, cons
 	bool has_partitions = false;
 
 	for (size_t i = 0; i < n; i++) {
-		groups_add_uncommitted(groups[i].health, &groups[i].v, &groups[i].n);
-		groups[i].n = keep_topic(groups[i].v, groups[i].n, d->topic);
+		groups_add_uncommitted(&groups[i]);
 		has_partitions |= groups[i].n > 0;
 	}
 	int status = has_partitions ? topic_list_load(k, &d->topic, d->topic ? 1 : 0, &list) : CLI_OK;
@@ -473,6 +505,7 @@ static int show_groups(struct kc *k, struct loaded_group *groups, size_t n, cons
 	for (size_t i = 0; i < n; i++) {
 		if (groups[i].kind != GROUP_SHARE && groups[i].status == CLI_OK)
 			add_other_partitions(&list, &groups[i]);
+		groups[i].n = keep_topic(groups[i].v, groups[i].n, d->topic);
 		groups_sort(groups[i].v, groups[i].n);
 	}
 	struct log_bounds bounds = load_bounds(k, &list, groups, n);

@@ -110,7 +110,11 @@ struct loaded_group {
 	json_t *health;			/* see groups_load_health(); may be NULL */
 	struct progress *v;		/* the partitions that are assigned or have an offset */
 	uint32_t n;
+	json_t *positions;		/* of groups_progress_of(), which must not be called once v is reordered */
 };
+
+/* As groups_progress(), by a hash table: a group may read tens of thousands of partitions. */
+struct progress *groups_progress_of(struct loaded_group *group, struct str topic, int32_t partition);
 
 /*
  * groups_load.c: fills groups that have only their route. The requests grow with the coordinators, and with pages of
@@ -127,8 +131,8 @@ int groups_share_offsets(struct kc *k, struct kafka_route *group, struct progres
  */
 json_t *groups_load_health(struct kc *k, struct kafka_route *group, bool with_details);
 json_t *groups_health_to_json(const struct describe_group_health_response_group *g);
-/* Adds the partitions in which the group has no offset and records wait, with their lag. health may be NULL. */
-void groups_add_uncommitted(const json_t *health, struct progress **v, uint32_t *n);
+/* Adds the partitions in which the group has no offset and records wait, with their lag. */
+void groups_add_uncommitted(struct loaded_group *group);
 /* A new reference to an object with status, lag_ms and catch_up_ms. health may be NULL. */
 json_t *groups_partition_status(const json_t *health, const char *topic, int32_t partition);
 void groups_duration_cell(struct cli_table *table, const json_t *ms);

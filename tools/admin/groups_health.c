@@ -131,14 +131,14 @@ static long long number_of(const json_t *object, const char *key)
 	return json_integer_value(json_object_get(object, key));
 }
 
-void groups_add_uncommitted(const json_t *health, struct progress **v, uint32_t *n)
+void groups_add_uncommitted(struct loaded_group *group)
 {
-	const json_t *all = json_object_get(health, "uncommitted");
+	const json_t *all = json_object_get(group->health, "uncommitted");
 
 	for (size_t i = 0; i < json_array_size(all); i++) {
 		const json_t *one = json_array_get(all, i);
 		struct progress *progress =
-			groups_progress(v, n, str_of(text_of(one, "topic")), (int32_t)number_of(one, "partition"));
+			groups_progress_of(group, str_of(text_of(one, "topic")), (int32_t)number_of(one, "partition"));
 
 		if (progress->offset < 0)
 			progress->lag = number_of(one, "lag");

@@ -96,8 +96,8 @@ static void add_classic_assignment(struct kc *k, const struct describe_groups_re
 		return;
 	for (int32_t t = 0; t < a.assigned_partitions_n; t++)
 		for (int32_t p = 0; p < a.assigned_partitions[t].partitions_n; p++)
-			add_member(groups_progress(&group->v, &group->n, a.assigned_partitions[t].topic,
-						   a.assigned_partitions[t].partitions[p]),
+			add_member(groups_progress_of(group, a.assigned_partitions[t].topic,
+						      a.assigned_partitions[t].partitions[p]),
 				   m->member_id);
 }
 
@@ -136,13 +136,13 @@ static int ask_classic(struct round *round)
 
 /* ---- consumer groups ---- */
 
-static void add_assigned(const struct consumer_group_describe_response_member *m, struct progress **v, uint32_t *n)
+static void add_assigned(const struct consumer_group_describe_response_member *m, struct loaded_group *group)
 {
 	for (int32_t i = 0; i < m->assignment.topic_partitions_n; i++) {
 		const struct consumer_group_describe_response_topic_partitions *t = &m->assignment.topic_partitions[i];
 
 		for (int32_t p = 0; p < t->partitions_n; p++)
-			add_member(groups_progress(v, n, t->topic_name, t->partitions[p]), m->member_id);
+			add_member(groups_progress_of(group, t->topic_name, t->partitions[p]), m->member_id);
 	}
 }
 
@@ -168,7 +168,7 @@ static int ask_consumer(struct round *round)
 		set_state(group, g->group_state);
 		for (int32_t m = 0; m < g->members_n; m++) {
 			list_member(group, g->members[m].member_id, g->members[m].client_host);
-			add_assigned(&g->members[m], &group->v, &group->n);
+			add_assigned(&g->members[m], group);
 		}
 	}
 	return err;
@@ -178,13 +178,13 @@ static int ask_consumer(struct round *round)
 
 typedef struct describe_share_group_offsets_response_describe_share_group_offsets_response_group share_offsets;
 
-static void add_shared(const struct share_group_describe_response_member *m, struct progress **v, uint32_t *n)
+static void add_shared(const struct share_group_describe_response_member *m, struct loaded_group *group)
 {
 	for (int32_t i = 0; i < m->assignment.topic_partitions_n; i++) {
 		const struct share_group_describe_response_topic_partitions *t = &m->assignment.topic_partitions[i];
 
 		for (int32_t p = 0; p < t->partitions_n; p++)
-			add_member(groups_progress(v, n, t->topic_name, t->partitions[p]), m->member_id);
+			add_member(groups_progress_of(group, t->topic_name, t->partitions[p]), m->member_id);
 	}
 }
 
@@ -204,7 +204,7 @@ static int ask_share(struct round *round)
 		set_state(group, g->group_state);
 		for (int32_t m = 0; m < g->members_n; m++) {
 			list_member(group, g->members[m].member_id, g->members[m].client_host);
-			add_shared(&g->members[m], &group->v, &group->n);
+			add_shared(&g->members[m], group);
 		}
 	}
 	return err;
@@ -241,8 +241,8 @@ static int ask_share_offsets(struct round *round)
 		for (int32_t t = 0; group && t < g->topics_n; t++)
 			for (int32_t p = 0; p < g->topics[t].partitions_n; p++) {
 				struct progress *progress =
-					groups_progress(&group->v, &group->n, g->topics[t].topic_name,
-							g->topics[t].partitions[p].partition_index);
+					groups_progress_of(group, g->topics[t].topic_name,
+							   g->topics[t].partitions[p].partition_index);
 
 				progress->offset = g->topics[t].partitions[p].start_offset;
 				progress->lag = g->topics[t].partitions[p].lag;
@@ -254,16 +254,16 @@ static int ask_share_offsets(struct round *round)
 /* ---- streams groups ---- */
 
 static void add_task(const struct streams_group_describe_response_subtopology *sub, int32_t partition,
-		     struct str member, struct progress **v, uint32_t *n)
+		     struct str member, struct loaded_group *group)
 {
 	for (int32_t i = 0; i < sub->source_topics_n; i++)
-		add_member(groups_progress(v, n, sub->source_topics[i], partition), member);
+		add_member(groups_progress_of(group, sub->source_topics[i], partition), member);
 	for (int32_t i = 0; i < sub->repartition_source_topics_n; i++)
-		add_member(groups_progress(v, n, sub->repartition_source_topics[i].name, partition), member);
+		add_member(groups_progress_of(group, sub->repartition_source_topics[i].name, partition), member);
 }
 
 static void add_active_tasks(const struct streams_group_describe_response_topology *topology,
-			     const struct streams_group_describe_response_member *m, struct progress **v, uint32_t *n)
+			     const struct streams_group_describe_response_member *m, struct loaded_group *group)
 {
 	for (int32_t i = 0; topology && i < m->assignment.active_tasks_n; i++) {
 		const struct streams_group_describe_response_task_ids *tasks = &m->assignment.active_tasks[i];
@@ -272,7 +272,7 @@ static void add_active_tasks(const struct streams_group_describe_response_topolo
 			if (!str_eq(topology->subtopologies[k].subtopology_id, tasks->subtopology_id))
 				continue;
 			for (int32_t p = 0; p < tasks->partitions_n; p++)
-				add_task(&topology->subtopologies[k], tasks->partitions[p], m->member_id, v, n);
+				add_task(&topology->subtopologies[k], tasks->partitions[p], m->member_id, group);
 		}
 	}
 }
@@ -314,7 +314,7 @@ static int ask_streams(struct round *round)
 		group->tasks = json_array();
 		for (int32_t m = 0; m < g->members_n; m++) {
 			list_member(group, g->members[m].member_id, g->members[m].client_host);
-			add_active_tasks(g->topology, &g->members[m], &group->v, &group->n);
+			add_active_tasks(g->topology, &g->members[m], group);
 			json_array_append_new(group->tasks, describe_tasks(&g->members[m]));
 		}
 	}
@@ -326,7 +326,7 @@ static int ask_streams(struct round *round)
 static void set_committed(struct loaded_group *group, struct str topic, int32_t partition, int64_t offset,
 			  int32_t leader_epoch)
 {
-	struct progress *progress = groups_progress(&group->v, &group->n, topic, partition);
+	struct progress *progress = groups_progress_of(group, topic, partition);
 
 	progress->offset = offset;
 	progress->leader_epoch = leader_epoch;
@@ -620,6 +620,7 @@ void groups_release(struct loaded_group *group)
 	json_decref(group->members);
 	json_decref(group->tasks);
 	json_decref(group->health);
+	json_decref(group->positions);
 }
 
 static int load_offsets(struct kc *k, const struct question *question, struct kafka_route *route, struct progress **v,
@@ -628,6 +629,7 @@ static int load_offsets(struct kc *k, const struct question *question, struct ka
 	struct loaded_group group = { *route, .v = *v, .n = *n };
 	int status = ask_alone(k, question, &group);
 
+	json_decref(group.positions);
 	*route = group.route;
 	*v = group.v;
 	*n = group.n;
