@@ -16,6 +16,14 @@ from harness.isolated import isolated, sh
 from harness.timing import scaled
 
 
+def connect_with_copied_settings(browser, cluster, listener):
+    settings = copy_client_settings(browser, cluster, listener, "kcat and librdkafka")
+    listed = subprocess.run(["kcat", "-F", "client.properties", "-L", "-m", "30"], capture_output=True, text=True,
+                            timeout=scaled(60), check=False)
+    assert "1 brokers" in listed.stdout, (settings, listed.stderr)
+    assert len(AdminClient(settings).list_topics(timeout=scaled(30)).brokers) == 1
+
+
 @isolated
 def test_kcat_and_librdkafka_connect_with_the_copied_settings():
     sh(f"{BUILD}/moldau quorum certs pki node client 127.0.0.1", "cat pki/client.key pki/client.pem > client.pem")
@@ -23,16 +31,14 @@ def test_kcat_and_librdkafka_connect_with_the_copied_settings():
         size = {"NumberOfBrokerNodes": 1, "BrokerNodeGroupInfo": brokers_of("kafka", "a")}
         ca = plane.clusters("import-ca", "pki/ca.pem").stdout.strip()
         create(plane, "open", EncryptionInfo={"EncryptionInTransit": {"ClientBroker": "TLS_PLAINTEXT"}}, **size)
+        browser.sign_in()
+        connect_with_copied_settings(browser, "open", "TLS")
+        connect_with_copied_settings(browser, "open", "Plaintext")
         closed = create(plane, "closed", **size,
                         ClientAuthentication={"Sasl": SCRAM, "Tls": {"CertificateAuthorityArnList": [ca]}})
         closed.moldau("users", "set", "alice", stdin="secret-password\n")
-        browser.sign_in()
-        for cluster, listener in (("open", "TLS"), ("open", "Plaintext"), ("closed", "SCRAM"), ("closed", "TLS")):
-            settings = copy_client_settings(browser, cluster, listener, "kcat and librdkafka")
-            listed = subprocess.run(["kcat", "-F", "client.properties", "-L", "-m", "30"], capture_output=True,
-                                    text=True, timeout=scaled(60), check=False)
-            assert "1 brokers" in listed.stdout, (settings, listed.stderr)
-            assert len(AdminClient(settings).list_topics(timeout=scaled(30)).brokers) == 1
+        connect_with_copied_settings(browser, "closed", "SCRAM")
+        connect_with_copied_settings(browser, "closed", "TLS")
 
 
 @isolated
