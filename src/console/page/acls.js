@@ -6,7 +6,7 @@ import { call, loadBrokers, send } from './kafka.js';
 import { query } from './state.js';
 import { badge, button, empty, icon, loaded, matchesSearch, notice, pagedTable, searchBox } from './ui.js';
 
-const OPEN_SETTING = 'allow.everyone.if.no.acl.found';
+export const OPEN_SETTING = 'allow.everyone.if.no.acl.found';
 const ANY = 1;
 const ALLOW = 3;
 const CLUSTER = 4;
@@ -56,16 +56,20 @@ async function loadIsOpen(cluster) {
   return response.results[0].configs[0]?.value === 'true';
 }
 
-/** The table would otherwise look like all that a user may do. @param {Cluster} cluster */
-function opennessView(cluster) {
-  const { clusterName, clusterArn, provisioned } = cluster;
-  const where = clusterArn ? 'apply a configuration with ' : 'start the brokers with ';
+/** @param {Cluster} cluster */
+function opennessQuery({ clusterName, clusterArn, provisioned }) {
   const load = async () => {
     if (!clusterArn) return loadIsOpen(clusterName);
     return (await msk('GET', url`/v1/clusters/${clusterArn}`)).moldau.allowsWithoutAcl;
   };
+  return query(['openness', clusterName, provisioned?.currentBrokerSoftwareInfo], load, 30000);
+}
+
+/** The table would otherwise look like all that a user may do. @param {Cluster} cluster */
+function opennessView(cluster) {
+  const where = cluster.clusterArn ? 'apply a configuration with ' : 'start the brokers with ';
   return (
-    query(['openness', clusterName, provisioned?.currentBrokerSoftwareInfo], load, 30000).data &&
+    opennessQuery(cluster).data &&
     notice('busy', [
       m('strong', 'This cluster is open: every client may use each topic and group that has no ACL. '),
       ['To close it, give all clients their ACLs, and then ', where, m('code', `${OPEN_SETTING}=false`), '.'],
@@ -212,12 +216,32 @@ const resourceText = (acl) =>
   `${RESOURCES[acl.resource_type]} ${acl.resource_name}${acl.pattern_type === PREFIXED ? ' (prefix)' : ''}`;
 const permissionText = (acl) => (acl.permission_type === ALLOW ? 'Allow' : 'Deny');
 
+/** Whether `other` applies to every resource that `acl` applies to. */
+function covers(other, acl) {
+  if (other.resource_type !== acl.resource_type) return false;
+  if (other.pattern_type === PREFIXED) return acl.resource_name.startsWith(other.resource_name);
+  if (other.resource_name === '*') return true;
+  return acl.pattern_type === LITERAL && other.resource_name === acl.resource_name;
+}
+
+/** On an open cluster, removing a resource's last ACL does not take a right away. It gives all rights to everyone. */
+function warnOfLastAcl(cluster, acl) {
+  const covering = aclsQuery(cluster.clusterName).data?.filter((other) => covers(other, acl));
+  if (covering?.length > 1 || opennessQuery(cluster).data === false) return null;
+  return notice('busy', [
+    'No other ACL covers this resource. ',
+    opennessQuery(cluster).data ? 'The cluster is open, so ' : 'If the cluster is open, ',
+    'every client may use what is left without an ACL.',
+  ]);
+}
+
+/** @param {Cluster} cluster */
 function openRemoveDialog(cluster, acl) {
   openDialog({
     title: 'Remove an ACL',
     action: 'Remove',
     danger: true,
-    body: () =>
+    body: () => [
       m(
         'p',
         `${permissionText(acl)} ${OPERATIONS[acl.operation]} on `,
@@ -226,8 +250,10 @@ function openRemoveDialog(cluster, acl) {
         m('bdi', acl.principal),
         acl.host === '*' ? ', from all hosts.' : `, from the host ${acl.host}.`,
       ),
+      warnOfLastAcl(cluster, acl),
+    ],
     submit: async () => {
-      await call(cluster, 'DeleteAcls', {
+      await call(cluster.clusterName, 'DeleteAcls', {
         filters: [
           {
             resource_type_filter: acl.resource_type,
@@ -294,7 +320,7 @@ export function aclsView(described) {
       wide: true,
     },
     { title: 'Host', cell: (acl) => acl.host, optional: true },
-    { title: '', cell: (acl) => button('Remove', () => openRemoveDialog(cluster, acl), { class: 'small' }) },
+    { title: '', cell: (acl) => button('Remove', () => openRemoveDialog(described, acl), { class: 'small' }) },
   ];
   return m(
     'section.card',

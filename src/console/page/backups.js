@@ -4,12 +4,12 @@ import { msk, mskList, url } from './api.js';
 import { clustersQuery } from './fleet.js';
 import { ago, bytes, count, duration, endOfSecond, sum, timestamp } from './format.js';
 import { checkbox, confirmDeletion, field, input, numberInput, openDialog, timeField } from './forms.js';
+import { differencesView } from './restores.js';
 import { navigate, query } from './state.js';
 import { inConsoleTerms } from './terms.js';
 import { button, card, facts, loaded, notice, relativeTime, stateBadge, table } from './ui.js';
 
 const DAY_MS = 86400000;
-const DIFFERENCES_SHOWN = 5;
 
 const backupsQuery = () => query(['backups'], () => mskList('/moldau/v1/backups', 'backups'));
 
@@ -62,10 +62,8 @@ function contentsView({ state, detail, contents }) {
       ['Groups', String(contents.groups)],
       ['Access', `${count(contents.acls, 'ACL')}, ${count(contents.users, 'user')}`],
     ]),
-    contents.differences.slice(0, DIFFERENCES_SHOWN).map(({ message }) => notice('busy', inConsoleTerms(message))),
-    contents.differences.length > DIFFERENCES_SHOWN &&
-      m('p.muted', `And ${count(contents.differences.length - DIFFERENCES_SHOWN, 'more difference')}.`),
     contents.faults.length > 0 && notice('bad', `${faultSummary}: ${contents.faults[0].message}`),
+    differencesView(contents),
   ];
 }
 

@@ -69,7 +69,7 @@ function planQuery(cluster, topic, atMs) {
 const messageView = ({ message }) => withCode(inConsoleTerms(message));
 
 /** All that the command prints before it asks for a confirmation. */
-const differencesView = ({ differences }) =>
+export const differencesView = ({ differences }) =>
   differences.length > 0 &&
   notice(
     'busy',

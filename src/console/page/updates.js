@@ -1,19 +1,21 @@
 // The dialogs that begin an operation on a cluster.
 
+import { OPEN_SETTING } from './acls.js';
 import { msk, url } from './api.js';
 import { backupFields, backupRequest, backupValues } from './backups.js';
 import { configurationsQuery, diffView, findEmptyRevision, parseSettings, textQuery } from './configurations.js';
 import { INSTANCE_TYPES } from './create.js';
 import { clusterHref, clustersQuery } from './fleet.js';
-import { count } from './format.js';
+import { count, duration } from './format.js';
 import { checkbox, field, numberInput, openDialog, select } from './forms.js';
-import { securityFields, securityRequest, securityValues } from './security.js';
+import { authenticates, securityFields, securityRequest, securityValues } from './security.js';
 import { navigate, query } from './state.js';
 import { button, loaded, notice } from './ui.js';
 
 const BROKERS_MAX = 60;
 const VOLUME_GIB_MAX = 16384;
 const ROLLING = 'Brokers restart one at a time, after their leaders have moved.';
+const DEFAULT_RETENTION_HOURS = 168;
 const STAYS_OPEN =
   'Every user may use a topic that has no ACL, unless the configuration sets allow.everyone.if.no.acl.found=false.';
 
@@ -198,6 +200,33 @@ function warnOfReplicas(cluster, text) {
   ];
 }
 
+/** In milliseconds. As for the brokers, the setting with the finest unit counts. */
+function findRetention(settings) {
+  const hours = settings.get('log.retention.hours') ?? DEFAULT_RETENTION_HOURS;
+  const minutes = settings.get('log.retention.minutes') ?? hours * 60;
+  const ms = Number(settings.get('log.retention.ms') ?? minutes * 60000);
+  return ms < 0 ? Infinity : ms;
+}
+
+/** A removed line is easy to overlook, and its default may delete records or open access. */
+function warnOfLostSafeguards(cluster, beforeText, afterText) {
+  const [before, after] = [beforeText, afterText].map(parseSettings);
+  const deniesByDefault = cluster.provisioned.moldauDenyByDefault && authenticates(securityValues(cluster.provisioned));
+  const isClosed = (settings) =>
+    settings.has(OPEN_SETTING) ? settings.get(OPEN_SETTING).toLowerCase() === 'false' : deniesByDefault;
+  const retention = findRetention(after);
+  return [
+    isClosed(before) &&
+      !isClosed(after) &&
+      notice('bad', 'This opens the cluster: every client may then use each topic and group that has no ACL.'),
+    retention < findRetention(before) &&
+      notice('bad', [
+        `This shortens the default retention to ${duration(retention)}. `,
+        'Topics without a retention.ms of their own lose their older records.',
+      ]),
+  ];
+}
+
 /** `values.arn` is empty for the default settings. */
 function configurationChoices(cluster, values, all) {
   const { configurationArn, configurationRevision } = cluster.provisioned.currentBrokerSoftwareInfo;
@@ -215,6 +244,7 @@ function configurationChoices(cluster, values, all) {
     ),
     loaded(textQuery(configurationArn, configurationRevision), (before) =>
       loaded(textQuery(values.arn, values.revision), (after) => [
+        warnOfLostSafeguards(cluster, before, after),
         warnOfReplicas(cluster, after),
         diffView(before, after),
       ]),
@@ -230,13 +260,16 @@ export function openConfigurationDialog(cluster) {
     all.length > 0
       ? configurationChoices(cluster, values, all)
       : m('p', 'Create a configuration first, under Configurations.');
+  const isChange = () => values.arn !== configurationArn || Number(values.revision) !== configurationRevision;
+  const showsDifference = () =>
+    textQuery(configurationArn, configurationRevision).data !== undefined &&
+    textQuery(values.arn, values.revision).data !== undefined;
   openUpdateDialog(cluster, {
     title: 'Apply a configuration',
     reopen: openConfigurationDialog,
     path: '/configuration',
     body: () => loaded(configurationsQuery(), choices),
-    ready: () =>
-      values.revision !== '' && (values.arn !== configurationArn || Number(values.revision) !== configurationRevision),
+    ready: () => values.revision !== '' && isChange() && showsDifference(),
     input: async () => ({
       configurationInfo: values.arn
         ? { arn: values.arn, revision: Number(values.revision) }

@@ -91,7 +91,8 @@ const openDetachDialog = (cluster, arn, user) =>
       ),
     ],
     submit: async () => {
-      await msk('PATCH', secretsPath(cluster), { secretArnList: [arn] });
+      const { unprocessedScramSecrets } = await msk('PATCH', secretsPath(cluster), { secretArnList: [arn] });
+      if (unprocessedScramSecrets.length > 0) throw new Error(unprocessedScramSecrets[0].errorMessage);
       return 'Detached the secret.';
     },
   });

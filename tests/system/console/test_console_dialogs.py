@@ -126,9 +126,10 @@ def test_changes_of_a_cluster_warn_and_use_the_words_of_the_form():
         browser.click("Create cluster")
         browser.see("Authentication needs TLS. Set the encryption to TLS.")
 
+        safeguards = "log.retention.hours=720\nallow.everyone.if.no.acl.found=false"
         cluster = plane.create("shop", NumberOfBrokerNodes=1, BrokerNodeGroupInfo=brokers_of("kafka", "a"),
-                               ConfigurationInfo=configure(plane, "tuned", "num.partitions=2"))
-        configure(plane, "wide", "default.replication.factor=9")
+                               ConfigurationInfo=configure(plane, "tuned", safeguards))
+        configure(plane, "wide", f"{safeguards}\ndefault.replication.factor=9\nlog.retention.ms=-1")
         browser.open("/clusters/shop/settings")
         browser.click("Change storage")
         plane.msk.update_storage(ClusterArn=cluster.arn, CurrentVersion=cluster.info()["CurrentVersion"],
@@ -142,7 +143,11 @@ def test_changes_of_a_cluster_warn_and_use_the_words_of_the_form():
         browser.click("Change configuration")
         browser.fill(arn="wide")
         browser.see("default.replication.factor is 9, but the cluster has 1 broker.", "dialog")
-        browser.submit("Apply", arn="Default settings")
+        assert "This opens" not in browser.text("dialog") and "This shortens" not in browser.text("dialog")
+        browser.fill(arn="Default settings")
+        browser.see("This opens the cluster", "dialog")
+        browser.see("This shortens the default retention to 7 d.", "dialog")
+        browser.submit("Apply")
         browser.see("tuned, revision 1 → default-settings, revision 1", ".timeline")
         for setting, values, change in (
                 ("open monitoring", {}, "→ open monitoring on"),
