@@ -21,7 +21,7 @@ const STARTS = [
 
 function openSuspendDialog({ channelName, path }) {
   openDialog({
-    title: 'Suspend channel',
+    title: `Suspend ${channelName}`,
     action: 'Suspend channel',
     body: () => m('p', 'It commits what it has read, and stops. Resume it before retention removes further records.'),
     submit: async () => {
@@ -48,7 +48,7 @@ function openResumeDialog({ channelName, path, moldau }) {
   const plan = moldau.status?.resume_plan;
   const keepsPosition = moldau.problem?.code === 'SUSPENDED_BY_OPERATOR';
   openDialog({
-    title: 'Resume channel',
+    title: `Resume ${channelName}`,
     action: 'Resume channel',
     body: () => [
       moldau.problem && problemView(moldau.problem),
@@ -83,8 +83,23 @@ function figureColumn(title, name, format) {
     const value = moldau.status?.[name];
     return format(typeof value === 'number' && value >= 0 ? value : undefined);
   };
-  return { title, cell, numeric: true };
+  return { title, cell, numeric: true, optional: true };
 }
+
+const FIGURES = [
+  figureColumn('Lag', 'lag', number),
+  figureColumn('Freshness', 'freshness_ms', duration),
+  figureColumn('Rows', 'rows', number),
+  figureColumn('Dead letters', 'dead_letters', number),
+];
+
+/** A phone has no room for the columns of the state and the figures. */
+const summaryView = (channel) =>
+  m(
+    '.on-phone',
+    stateBadge(channel.status),
+    FIGURES.map(({ title, cell }) => m('.subtitle', `${title}: ${cell(channel)}`)),
+  );
 
 const problemView = ({ code, message, hint }) =>
   m('.breakable', { 'data-problem': code }, message, hint && m('.subtitle', hint));
@@ -100,19 +115,17 @@ const undoneRowsView = ({ destination, status }) =>
 const COLUMNS = [
   {
     title: 'Channel',
-    cell: ({ channelName, moldau }) => [
-      m('bdi.breakable', channelName),
-      m('.subtitle.breakable', `${moldau.topic} → ${moldau.destination}`),
-      moldau.problem && problemView(moldau.problem),
-      moldau.status?.undone_rows && undoneRowsView(moldau),
+    cell: (channel) => [
+      m('bdi.breakable', channel.channelName),
+      m('.subtitle.breakable', `${channel.moldau.topic} → ${channel.moldau.destination}`),
+      summaryView(channel),
+      channel.moldau.problem && problemView(channel.moldau.problem),
+      channel.moldau.status?.undone_rows && undoneRowsView(channel.moldau),
     ],
     wide: true,
   },
-  { title: 'State', cell: ({ status }) => stateBadge(status) },
-  figureColumn('Lag', 'lag', number),
-  figureColumn('Freshness', 'freshness_ms', duration),
-  figureColumn('Rows', 'rows', number),
-  figureColumn('Dead letters', 'dead_letters', number),
+  { title: 'State', cell: ({ status }) => stateBadge(status), optional: true },
+  ...FIGURES,
   { title: '', cell: actionsView },
 ];
 

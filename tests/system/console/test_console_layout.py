@@ -1,5 +1,6 @@
 """With long names, every page and dialog fits a laptop and a phone. CONSOLE_SCREENSHOTS=DIRECTORY also saves them."""
 
+import json
 import os
 import re
 import time
@@ -8,6 +9,7 @@ from confluent_kafka import Consumer, Producer
 
 from harness.browser import Browser
 from harness.cluster import wait_for
+from harness.control import channels
 from harness.control.backups import SMALL, launch, wait_backed_up
 from harness.control.operations import brokers_of, configure
 from harness.control.security import SCRAM, add_user, create
@@ -158,4 +160,61 @@ def test_all_pages_and_dialogs_fit():
         browser.submit("Create", name=f"from-{GROUP}", servers=shop.bootstrap(), topics=TOPIC)
         tour.visit("/clusters/secured/mirrors", "Partitions", "Promote", "Pause")
         clients[0].close()
+        assert not tour.overflows, "\n".join(map(str, tour.overflows))
+
+
+def visit_channels(tour, shop):
+    name = f"archive-of-{GROUP}"[:60]
+    channels.Channel(shop, channels.s3_request(shop, name, TOPIC))
+    tour.visit(f"/clusters/{CLUSTER}/channels", "1,234", "Suspend", "Delete")
+    problem = {"code": "topic_replaced", "message": f"The topic {TOPIC} was replaced.", "hint": "Resume the channel."}
+    channels.script_status(name, state="SUSPENDED", resume_token="t1", problems=[problem],
+                           undone_rows="kafka_offset >= 3",
+                           resume_plan={"basis": "No facts.", "present": 1, "unknown": 2, "added": 3, "undone": 0})
+    tour.visit(f"/clusters/{CLUSTER}/channels", "Suspended", "Resume")
+
+
+def visit_own_registry(tour, shop):
+    base, subject = f"/clusters/{CLUSTER}", f"{TOPIC}-value"
+    schema = {"type": "record", "name": "Instruction", "namespace": TOPIC, "fields": []}
+    for doc in ("first", "long text " * 30):
+        schema_id = channels.register(shop.plane, subject, schema | {"doc": doc}, "avro", CLUSTER)
+    tour.visit(f"{base}/schemas", subject, "Register a schema", "Use another registry")
+    tour.visit(f"{base}/schema?id={schema_id}&subject={subject}", "Registered as")
+    tour.visit(f"{base}/schema?subject={subject}", "Changes since version 1", "New version")
+    tour.browser.click("New version")
+    tour.browser.fill(schema=json.dumps(schema | {"fields": [{"name": "amount", "type": "double"}]}))
+    tour.browser.click("Register")
+    tour.browser.see("not compatible", "dialog")
+    tour.look("refused schema")
+    producer = Producer({"bootstrap.servers": shop.bootstrap()})
+    producer.produce(TOPIC, b"\xff\xfe\x01")
+    assert producer.flush(60) == 0
+    tour.visit(f"{base}/topics/{TOPIC}", "Produce record", "Schema")
+
+
+@isolated
+def test_sign_in_channels_schemas_attached_and_deleted_clusters_fit():
+    defaults = channels.write_defaults({"storage.s3.endpoint.url": "http://127.0.0.1:1"})
+    with channels.with_stand_in(ControlPlane(*defaults)) as plane, Browser(plane) as browser:
+        shop = channels.create_cluster(plane, TOPIC, name=CLUSTER, **channels.with_registry(plane))
+        tour = Tour(browser)
+        tour.visit("/", "Secret access key")
+        browser.driver.get("about:blank")  # the link differs only in its fragment, which loads no page
+        browser.sign_in()
+        visit_channels(tour, shop)
+        visit_own_registry(tour, shop)
+        attached = f"attached-{CLUSTER}"[:64]
+        assert plane.clusters("attach", attached, "--bootstrap", shop.bootstrap()).returncode == 0
+        tour.visit(f"/clusters/{attached}", "Healthy", "Detach")
+        deleted = f"deleted-{CLUSTER}"[:64]
+        old = launch(plane, "create", deleted, *SMALL, "--backup", "1s")
+        old.create_topic(TOPIC, 1)
+        wait_backed_up(old)
+        browser.expect_deletion(deleted)
+        assert plane.clusters("delete", deleted).returncode == 0
+        tour.visit("/", "Backups of deleted clusters", f"Delete the backup of {deleted}")
+        browser.click(f"Restore the backup of {deleted}")
+        browser.see("Complete up to", "dialog")
+        tour.look("restore a cluster")
         assert not tour.overflows, "\n".join(map(str, tour.overflows))

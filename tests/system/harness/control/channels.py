@@ -45,7 +45,7 @@ def with_stand_in(plane):
     """The control plane runs STAND_IN in place of moldau-channel."""
     os.mkdir("bin")
     plane.command[0] = shutil.copy(f"{BUILD}/moldau-control", os.path.abspath("bin"))
-    for program in "moldau-quorum", "moldau-broker":
+    for program in "moldau", "moldau-quorum", "moldau-broker":
         os.symlink(f"{BUILD}/{program}", f"bin/{program}")
     Path("bin/moldau-channel").write_text(STAND_IN.replace("DIRECTORY", repr(os.getcwd())))
     os.chmod("bin/moldau-channel", 0o755)
@@ -80,10 +80,10 @@ def with_registry(plane):
     return {"ConfigurationInfo": configure(plane, "registry", "schema.registry.enable=true")}
 
 
-def register(plane, subject, schema, kind="json"):
+def register(plane, subject, schema, kind="json", cluster="shop"):
     Path("schema").write_text(json.dumps(schema))
-    result = plane.run(f"{BUILD}/moldau", "schemas", "register", subject, "schema", "--type", kind, "--cluster", "shop",
-                       "--output", "json")
+    result = plane.run(f"{BUILD}/moldau", "schemas", "register", subject, "schema", "--type", kind, "--cluster",
+                       cluster, "--output", "json")
     assert result.returncode == 0, result.stderr
     return json.loads(result.stdout)["id"]
 
