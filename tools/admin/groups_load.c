@@ -515,7 +515,7 @@ static int compare_by_coordinator(const void *x, const void *y)
 
 	if (a->route.node != b->route.node)
 		return a->route.node < b->route.node ? -1 : 1;
-	return str_cmp(str_of(a->route.key), str_of(b->route.key));
+	return strcmp(a->route.key, b->route.key);
 }
 
 /* Returns false if the cluster cannot be reached. */
