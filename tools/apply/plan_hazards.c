@@ -176,9 +176,9 @@ static bool has_no_acls(const struct comparison *c, const struct authorizer *aut
 	struct authorizer closed = *authorizer;
 
 	closed.allow_if_no_acl = false;
-	if (authorizer_allows(&closed, &who, ACL_CREATE_TOKENS, acl->resource, name))
+	if (authorizer_allows(&closed, &who, ACL_CREATE_TOKENS, (enum acl_resource)acl->resource, name))
 		return false;
-	return authorizer_allows(authorizer, &who, ACL_CREATE_TOKENS, acl->resource, name);
+	return authorizer_allows(authorizer, &who, ACL_CREATE_TOKENS, (enum acl_resource)acl->resource, name);
 }
 
 /* NULL: the ACL is not for one declared topic. */
@@ -288,9 +288,9 @@ static bool gains(const struct comparison *c, const struct identity *who, const 
 	for (enum acl_operation operation = ACL_READ; operation <= ACL_TWO_PHASE_COMMIT; operation++) {
 		if (deny->operation != ACL_ALL && deny->operation != (int)operation)
 			continue;
-		if (authorizer_allows(&c->before, who, operation, deny->resource, name))
+		if (authorizer_allows(&c->before, who, operation, (enum acl_resource)deny->resource, name))
 			continue;
-		if (authorizer_allows(&c->after, who, operation, deny->resource, name))
+		if (authorizer_allows(&c->after, who, operation, (enum acl_resource)deny->resource, name))
 			return true;
 	}
 	return false;

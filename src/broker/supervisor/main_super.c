@@ -294,7 +294,7 @@ static void ended(struct keeper *k, int i, int status)
 	if (k->policy.restarts[c->role] != before) {
 		log_os("supervisor", LOG_OS_WARN, "a process ended and is replaced", what, NULL);
 		atomic_fetch_add(bell_word(k->bells, BELL_RESTARTS), 1);
-		atomic_fetch_add(super_restarts(k->bells, c->role), 1);
+		atomic_fetch_add(super_restarts(k->bells, (int)c->role), 1);
 		if (c->keeps_dying_ms > 0)
 			report_dying(k, c, status);
 	}
