@@ -116,12 +116,21 @@ const confirmBackupDeletion = ({ backupId, clusterName }) =>
     msk('DELETE', url`/moldau/v1/backups/${backupId}`),
   );
 
+const stateView = ({ state, reason }) => [stateBadge(state), reason && m('.subtitle', reason)];
+const formatExpiry = ({ expiryTime }) => timestamp(expiryTime).slice(0, -7);
+
+const nameView = (backup) => [
+  backup.clusterName,
+  m('.subtitle', backup.backupId),
+  m('.on-phone', stateView(backup), m('.subtitle', `Kept until ${formatExpiry(backup)}`)),
+];
+
 /** @type {Column<any>[]} */
 const COLUMNS = [
-  { title: 'Cluster', cell: (b) => [b.clusterName, m('.subtitle', b.backupId)], wide: true },
-  { title: 'State', cell: (b) => [stateBadge(b.state), b.reason && m('.subtitle', b.reason)] },
+  { title: 'Cluster', cell: nameView, wide: true },
+  { title: 'State', cell: stateView, optional: true },
   { title: 'Deleted', cell: (b) => relativeTime(b.deletionTime), numeric: true, optional: true },
-  { title: 'Kept until', cell: (b) => timestamp(b.expiryTime).slice(0, -7), numeric: true },
+  { title: 'Kept until', cell: formatExpiry, numeric: true, optional: true },
   {
     title: '',
     cell: (b) => {
