@@ -91,11 +91,16 @@ static bool advertises(const struct agent *a, const struct meta_broker *b, const
 	return false;
 }
 
-/* Each machine has such an address of its own. */
+/*
+ * Each machine has such an address of its own, for its local clients. That does not work between brokers: a follower
+ * would fetch from itself.
+ */
 static bool is_own_loopback(const struct agent *a, const struct conf_listener *l)
 {
 	struct str host = advertised_host(a, l);
 
+	if (l == &a->listeners[conf_inter_broker_listener(a->env->conf, a->listeners, a->listeners_n)])
+		return false;
 	return l->port == l->adv_port &&
 	       (str_is(host, "localhost") || str_is(host, "127.0.0.1") || str_is(host, "::1"));
 }

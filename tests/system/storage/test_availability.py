@@ -9,6 +9,7 @@ import signal
 import threading
 import time
 
+import pytest
 from harness import health
 from harness.cluster import children, free_port, wait_for
 from harness.kafka_schema import Connection
@@ -146,16 +147,23 @@ def test_a_stopping_broker_without_replicas_gets_no_new_partition(replicated):
     assert [partition["replicas"] for partition in cluster.partitions("t", staying)] == [[1]] * 4
 
 
-def test_a_broker_that_advertises_the_address_of_another_is_refused(replicated):
+@pytest.mark.parametrize("has_same_port", [False, True])
+def test_a_broker_that_advertises_the_address_of_another_is_refused(replicated, has_same_port):
     cluster = replicated(brokers=2, settings={"broker.session.timeout.ms": 2000})
     copied = cluster.brokers[2]
     copied.stop()
+    own_listeners = copied.settings["listeners"]
     copied.settings["advertised.listeners"] = cluster.brokers[1].settings["listeners"]
+    taken = cluster.brokers[1].address
+    if has_same_port:  # as in two containers that both advertise localhost:9092
+        copied.settings["listeners"] = cluster.brokers[1].settings["listeners"].replace("127.0.0.1", "127.0.0.2")
+        taken = cluster.brokers[1].settings["listeners"].rpartition("://")[2]  # the inter-broker listener
     copied.start(wait=False)
     assert copied.process.wait(60) != 0
-    assert f"address={cluster.brokers[1].address} broker=1" in copied.log()
+    assert f"address={taken} broker=1" in copied.log()
     assert [b["node_id"] for b in metadata(cluster.brokers[1])["brokers"]] == [1]
     del copied.settings["advertised.listeners"]
+    copied.settings["listeners"] = own_listeners
     copied.start()
 
 
