@@ -215,8 +215,7 @@ bool restore_await_topic(struct backup_restore *r)
 			return compare_offsets(r);
 		if (!bear_errors(s, is_failing, &healthy_ms))
 			return false;
-		backup_progress(s, "downloading %.*s: %lld offsets are left", restore_new_name(r).len,
-				restore_new_name(r).p, (long long)d->offsets_left);
+		backup_progress(s, "downloading %s: up to %lld records are left", r->topic, (long long)d->offsets_left);
 		backup_sleep(s, RETRY_MS);
 	}
 }

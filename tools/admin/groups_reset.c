@@ -148,10 +148,12 @@ int groups_commit_reset(struct kc *k, struct kafka_route *group, const struct pr
 
 	if (err != OK)
 		return kc_fail(k, "cannot commit the offset", err);
-	if (code == KAFKA_UNKNOWN_MEMBER_ID)
-		return kc_refused(group->key, code,
-				  STR("the group has members: stop them first. One that was killed stays a member "
-				      "until its session times out, usually after 45 seconds."));
+	if (code == KAFKA_UNKNOWN_MEMBER_ID) {
+		cli_error(group->key, "the group has active members; stop them first",
+			  "A consumer that was killed stays a member until its session times out, "
+			  "usually after 45 seconds.");
+		return CLI_FAILED;
+	}
 	return code == 0 ? CLI_OK : kc_refused(group->key, code, STR_NULL);
 }
 

@@ -200,10 +200,9 @@ static void print_preview(const struct command *cmd)
 	if (topic->deleted_ms > 0)
 		printable_line(cmd->out, "It is the last point of %s, which was deleted %s ago.", q->topic.p,
 			       backup_duration(backup_wall_ms() - topic->deleted_ms, age));
-	printable_line(cmd->out, "%s gets %lld offset%s in %d partition%s, %s.", q->name.p, (long long)topic->offsets,
+	printable_line(cmd->out, "Restores up to %lld record%s in %d partition%s of %s, %s.", (long long)topic->offsets,
 		       plural_ending(topic->offsets), (int)topic->partitions, plural_ending(topic->partitions),
-		       has_offsets ? "and the groups get the positions that they had" :
-				     "and no group has a position in it");
+		       q->name.p, has_offsets ? "and the groups' committed offsets" : "without committed offsets");
 	if (cmd->op.kept_name.len > 0)
 		print_take_back(cmd);
 	for (int32_t i = 0; i < report->differences_n; i++)

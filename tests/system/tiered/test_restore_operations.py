@@ -42,7 +42,8 @@ def test_a_topic_is_taken_back_and_the_present_one_is_kept(tiered):
     refused = cluster.moldau("topics", "restore", "orders", "--at", right, stdin="", check=False)
     assert refused.returncode == 1 and "--yes" in refused.stderr and restores(cluster) == {}
     assert re.search(r"point is of .* [+-]\d{4} \(.*Z\)", refused.stdout)
-    assert "gets 2 offsets" in refused.stdout and "has 3 offsets, is kept as orders-before-restore" in refused.stdout
+    assert "Restores up to 2 records in 1 partition of orders" in refused.stdout
+    assert "has 3 offsets, is kept as orders-before-restore" in refused.stdout
     assert "Give the time" in outcome(cluster, "topics", "restore", "orders", "--yes")[1]
     assert "in the future" in outcome(cluster, "topics", "restore", "orders", "--at", str(int(now()) + 3600000))[1]
 

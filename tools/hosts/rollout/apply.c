@@ -260,7 +260,7 @@ static const char *show_plan(const struct application *a, struct target *t)
 	t->has_new_programs = t->found->has_new_programs;
 	hosts_say(c, "Host %d at %s:", t->host->node, t->host->address);
 	if (t->found->is_empty)
-		hosts_say(c, "  Would be installed for the first time.");
+		hosts_say(c, "  %s be installed for the first time.", cli_has(c, "dry-run") ? "Would" : "Will");
 	else
 		tried = try_archive(a, t);
 	if (t->has_new_programs)
