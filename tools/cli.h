@@ -102,8 +102,8 @@ void cli_json_bytes(struct json_t *o, const char *name, const uint8_t *p, int32_
 /* The options every subcommand that talks to a cluster has. */
 #define CLI_COMMON \
 	{ "bootstrap", true, "HOST:PORT", "comma-separated brokers (default 127.0.0.1:9092, or $MOLDAU_BOOTSTRAP)" }, \
-	{ "cluster", true, "NAME", "a cluster of the control plane instead (default $MOLDAU_CLUSTER)" }, \
-	{ "profile", true, "NAME", "a cluster of \"moldau profile\" instead (default $MOLDAU_PROFILE)" }, \
+	{ "cluster", true, "NAME", "connect to this managed cluster (default $MOLDAU_CLUSTER)" }, \
+	{ "profile", true, "NAME", "connect with this saved profile (default $MOLDAU_PROFILE)" }, \
 	{ "property", true, "NAME=VALUE", "a client property; may be given several times" }, \
 	{ "command-config", true, "FILE", "client properties for TLS and SASL (default $MOLDAU_COMMAND_CONFIG)" }, \
 	{ "output", true, "FORMAT", "table (default) or json" }, \

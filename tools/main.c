@@ -45,11 +45,11 @@ static const struct {
 	int (*run)(int argc, char **argv);
 	const char *help;
 } commands[] = {
-	{ DATA, "topics", cmd_topics, "list, create, describe, alter, delete topics; add partitions" },
-	{ DATA, "produce", cmd_produce, "send lines of the standard input to a topic" },
+	{ DATA, "topics", cmd_topics, "list, create, describe, alter, delete, restore topics; add or move partitions" },
+	{ DATA, "produce", cmd_produce, "send lines from standard input to a topic" },
 	{ DATA, "consume", cmd_consume, "print the records of a topic" },
 	{ DATA, "schemas", cmd_schemas, "list, show, register, check, delete schemas" },
-	{ DATA, "groups", cmd_groups, "list, describe, delete consumer groups" },
+	{ DATA, "groups", cmd_groups, "list, describe, delete consumer groups; reset offsets; resend dead letters" },
 	{ DATA, "transactions", cmd_transactions, "list and describe transactions, find and abort hanging ones" },
 	{ DATA, "perf", cmd_perf, "measure throughput and end-to-end latency" },
 	{ ACCESS, "acls", cmd_acls, "list, add, remove ACLs" },
@@ -57,30 +57,30 @@ static const struct {
 	{ ACCESS, "quotas", cmd_quotas, "list, set, remove client quotas" },
 	{ ACCESS, "configs", cmd_configs, "describe and change the settings of brokers and topics" },
 	{ ACCESS, "apply", cmd_apply, "make topics, users, ACLs, quotas and schemas match a YAML file" },
-	{ ACCESS, "export", cmd_export, "write all of those as such a file" },
-	{ OPERATION, "dev", cmd_dev, "run a whole cluster (quorum and broker) in the foreground" },
+	{ ACCESS, "export", cmd_export, "print topics, users, ACLs, quotas and schemas as a YAML file for apply" },
+	{ OPERATION, "dev", cmd_dev, "run a local cluster (quorum and brokers) in the foreground" },
 	{ OPERATION, "hosts", cmd_hosts, "set up a secured cluster on separate hosts; add and replace hosts" },
 	{ OPERATION, "health", cmd_health, "say whether the cluster is healthy, and what is wrong" },
 	{ OPERATION, "top", cmd_top, "show the busiest topics, partitions and clients, and hot keys" },
-	{ OPERATION, "clients", cmd_clients, "list who is connected, and who was refused and why" },
-	{ OPERATION, "debug", cmd_debug, "write one archive for a bug report" },
+	{ OPERATION, "clients", cmd_clients, "list connected clients, and refused requests with the reason" },
+	{ OPERATION, "debug", cmd_debug, "collect diagnostics into an archive for a bug report" },
 	{ OPERATION, "brokers", cmd_brokers, "list, drain, unregister brokers" },
 	{ OPERATION, "rebalance", cmd_rebalance, "spread replicas and leaders evenly over the brokers" },
 	{ OPERATION, "upgrade", cmd_upgrade, "show which nodes are upgraded, and finalize an upgrade" },
-	{ OPERATION, "mirror", cmd_mirror, "copy another cluster with the same offsets, and take over from it" },
-	{ OPERATION, "tier", cmd_tier, "try the store of tiered storage, take it over, give up lost records" },
-	{ OPERATION, "backup", cmd_backup, "show the age of the backup in the store, verify it, delete it" },
-	{ OPERATION, "restore", cmd_restore, "fill a new cluster, or bring back a topic, from that backup" },
-	{ OPERATION, "quorum", cmd_quorum, "status and members of the coordination service, its tree" },
-	{ OPERATION, "log", cmd_log, "print what is in segment files, or repair a damaged partition" },
+	{ OPERATION, "mirror", cmd_mirror, "replicate another cluster with the same offsets, and fail over from it" },
+	{ OPERATION, "tier", cmd_tier, "check or take over the tiered storage bucket; accept the loss of records" },
+	{ OPERATION, "backup", cmd_backup, "show the backup's status and restore points; verify or delete the backup" },
+	{ OPERATION, "restore", cmd_restore, "restore a cluster or a topic from a backup" },
+	{ OPERATION, "quorum", cmd_quorum, "show and change the metadata quorum's members and znodes" },
+	{ OPERATION, "log", cmd_log, "dump segment files, or repair a damaged partition" },
 	{ CONTROL_PLANE, "clusters", cmd_clusters, "create, change, delete managed clusters; attach others" },
 	{ CONTROL_PLANE, "channels", cmd_channels, "copy topics to Iceberg tables or to S3, each record once" },
 	{ CONTROL_PLANE, "console", cmd_console, "serve a cluster's web console, or sign in to a running one" },
 	{ CONTROL_PLANE, "access-keys", cmd_access_keys, "create, list, revoke the access keys of the control plane" },
 	{ CONTROL_PLANE, "roles", cmd_roles, "create, list, delete roles for temporary credentials" },
 	{ CONTROL_PLANE, "ca", cmd_ca, "show and replace the certificate authorities of the control plane" },
-	{ OTHER, "profile", cmd_profile, "keep named clusters with their credentials and schema registry" },
-	{ OTHER, "relay", cmd_relay, "connect the standard input and output to a broker, for a proxy command" },
+	{ OTHER, "profile", cmd_profile, "save a cluster's address, credentials and schema registry under a name" },
+	{ OTHER, "relay", cmd_relay, "connect standard input and output to a broker, for use as a proxy command" },
 	{ OTHER, "version", cmd_version, "print the version" },
 };
 
@@ -98,7 +98,7 @@ static int usage(FILE *to)
 			fprintf(to, "\n%s:\n", group_titles[commands[i].group]);
 		fprintf(to, "  %-*s  %s\n", width, commands[i].name, commands[i].help);
 	}
-	fputs("\n\"moldau COMMAND --help\" tells the options of a command; \"man moldau\" the rest.\n", to);
+	fputs("\n\"moldau COMMAND --help\" lists a command's options. See also \"man moldau\".\n", to);
 	return to == stdout ? CLI_OK : CLI_USAGE;
 }
 

@@ -18,8 +18,8 @@
 /* options: moldau-brokers.1 */
 static const struct cli_option options[] = {
 	{ "dry-run", false, NULL, "drain, accept-loss: print what would be done and change nothing" },
-	{ "gone", false, NULL, "accept-loss: the broker is down and will not return with its records" },
-	{ "bump-offsets", true, "N", "accept-loss: the gap before new records (default 1000000000)" },
+	{ "gone", false, NULL, "accept-loss: confirm that the broker is down and its data is lost for good" },
+	{ "bump-offsets", true, "N", "accept-loss: offsets to skip before new records (default 1000000000)" },
 	CLI_COMMON
 };
 

@@ -11,10 +11,10 @@
 /* options: moldau-configs.1 */
 static const struct cli_option options[] = {
 	{ "broker", true, "ID", "the settings of this broker" },
-	{ "broker-defaults", false, NULL, "the settings that hold for all brokers" },
+	{ "broker-defaults", false, NULL, "the cluster-wide defaults for all brokers" },
 	{ "topic", true, "NAME", "the settings of this topic" },
 	{ "group", true, "ID", "the settings of this consumer, share or streams group" },
-	{ "all", false, NULL, "describe: also those that have their default value" },
+	{ "all", false, NULL, "describe: include settings that have their default value" },
 	CLI_COMMON
 };
 

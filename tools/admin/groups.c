@@ -18,20 +18,23 @@
 /* options: moldau-groups.1 */
 static const struct cli_option options[] = {
 	{ "topic", true, "TOPIC",
-	  "reset: of this topic, or of some partitions: TOPIC:0,2; may be given several times" },
+	  "reset: this topic, or some of its partitions as TOPIC:0,2; may be given several times" },
 	{ "to-earliest", false, NULL, "reset: to the oldest record" },
-	{ "to-latest", false, NULL, "reset: after the newest record" },
+	{ "to-latest", false, NULL, "reset: to the end of the partition" },
 	{ "to-offset", true, "N", "reset: to this offset" },
-	{ "to-datetime", true, "TIME", "reset: to the first record from then on, as 2026-12-23T10:30:00 (UTC)" },
-	{ "shift-by", true, "N", "reset: N records after the committed offset; negative: before it" },
+	{ "to-datetime", true, "TIME",
+	  "reset: to the first record at or after this time, such as 2026-12-23T10:30:00 (UTC)" },
+	{ "shift-by", true, "N", "reset: move the committed offset forward by N, or back if N is negative" },
 	{ "dry-run", false, NULL, "reset, import, resend: only show what would be done" },
 	{ "lag-seconds", false, NULL, "describe: also show the age of the first record that is not committed" },
-	{ "all", false, NULL, "dead-letters: also those that were sent again" },
-	{ "count", true, "N", "dead-letters: at most so many (default 100)" },
-	{ "letter", true, "PARTITION:OFFSET", "resend: only this letter; may be given several times" },
-	{ "same-records", false, NULL, "resend: a topic with a new id has the same records, as after a restore" },
-	{ "to", true, "TOPIC", "resend: to this topic instead of each record's own" },
-	{ "dead-letter-topic", true, "TOPIC", "dead-letters, resend: this one instead of the group's" },
+	{ "all", false, NULL, "dead-letters: include dead letters that were already resent" },
+	{ "count", true, "N", "dead-letters: list at most N (default 100)" },
+	{ "letter", true, "PARTITION:OFFSET", "resend: only this dead letter; may be given several times" },
+	{ "same-records", false, NULL,
+	  "resend: read from the source topic even if its id has changed, as after a restore" },
+	{ "to", true, "TOPIC", "resend: send to this topic instead of each record's original topic" },
+	{ "dead-letter-topic", true, "TOPIC",
+	  "dead-letters, resend: use this topic instead of the group's dead-letter topic" },
 	CLI_COMMON
 };
 

@@ -8,8 +8,8 @@
 
 /* options: moldau-rebalance.1 */
 static const struct cli_option options[] = {
-	{ "by", true, "count|load", "what to even out: the numbers of replicas and leaders (default), or traffic" },
-	{ "measure", true, "SECONDS", "how long --by load measures the traffic (10)" },
+	{ "by", true, "count|load", "balance replica and leader counts (default), or traffic" },
+	{ "measure", true, "SECONDS", "how long --by load measures the traffic (default 10)" },
 	{ "dry-run", false, NULL, "print the plan and move nothing" },
 	CLI_COMMON
 };

@@ -22,7 +22,7 @@ static const struct cli_option options[] = {
 	{ "state", true, "STATE", "list: only ids in this state, such as Ongoing" },
 	{ "partition", true, "N", "producers, hanging, abort: only this partition of the topic" },
 	{ "older-than", true, "SECONDS", "hanging: only transactions without a write for this long (default 900)" },
-	{ "start-offset", true, "N", "abort: the first offset of the transaction, as hanging shows it" },
+	{ "start-offset", true, "N", "abort: the first offset of the transaction, as shown by \"hanging\"" },
 	CLI_COMMON
 };
 

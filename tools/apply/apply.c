@@ -30,11 +30,13 @@
 static const struct cli_option options[] = {
 	{ "dry-run", false, NULL, "check and print the plan, and change nothing" },
 	{ "exit-code", false, NULL, "with --dry-run: exit with 4 if anything differs" },
-	{ "only", true, "SECTIONS", "any of topics, access (users and quotas) and subjects, with commas" },
+	{ "only", true, "SECTIONS", "comma-separated sections: topics, access (users and quotas), subjects" },
 	{ "allow-data-loss", true, "NAME",
-	  "this topic or subject may lose data; a final * makes a prefix; repeatable" },
-	{ "allow-open-access", false, NULL, "removing a Deny, or a topic's last ACL, may grant access" },
-	{ "allow-lockout", false, NULL, "this command's own user, or all clients without ACLs, may lose access" },
+	  "allow data loss in this topic or subject; a trailing * makes it a prefix; repeatable" },
+	{ "allow-open-access", false, NULL,
+	  "allow removing a Deny ACL or a topic's last ACL, even if that grants access" },
+	{ "allow-lockout", false, NULL,
+	  "allow changes that lock out this command's user, or all clients without ACLs" },
 	{ "registry", true, "URL", "the schema registry, if it is not the cluster's or the profile's" },
 	CLI_COMMON
 };

@@ -13,7 +13,7 @@
 
 /* options: moldau-export.1 */
 static const struct cli_option options[] = {
-	{ "only", true, "SECTIONS", "any of topics, access (users and quotas) and subjects, with commas" },
+	{ "only", true, "SECTIONS", "comma-separated sections: topics, access (users and quotas), subjects" },
 	{ "registry", true, "URL", "the schema registry, if it is not the cluster's or the profile's" },
 	CLI_COMMON
 };

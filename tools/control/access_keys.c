@@ -69,8 +69,9 @@ static int revoke_key(const struct cli *c, const struct msk_client *client)
 /* options: moldau-access-keys.1 */
 static const struct cli_option options[] = {
 	{ "policy", true, "FILE", "create, set-policy: an IAM policy in JSON" },
-	{ "read-only", false, NULL, "create, set-policy: it may describe, list, and read without a group" },
-	{ "full-access", false, NULL, "create, set-policy: it may do everything" },
+	{ "read-only", false, NULL,
+	  "create, set-policy: allow describing, listing, and reading without a consumer group" },
+	{ "full-access", false, NULL, "create, set-policy: allow all actions" },
 	{ "lifetime", true, "SECONDS", "create: the key expires after this time (default never)" },
 	{ "tag", true, "KEY=VALUE", "create: for aws:PrincipalTag in policies; may be repeated" },
 	IAM_COMMON,

@@ -6,10 +6,10 @@
 
 /* options: moldau-console.1 */
 static const struct cli_option options[] = {
-	{ "profile", true, "NAME", "serve the console of this cluster of \"moldau profile\", until Ctrl-C" },
-	{ "bootstrap", true, "HOST:PORT", "the same for the cluster of these brokers" },
-	{ "command-config", true, "FILE", "the same for the cluster of these client properties" },
-	{ "port", true, "PORT", "on which to serve it, at 127.0.0.1 (default 9081, or any free one)" },
+	{ "profile", true, "NAME", "serve the console for this saved profile's cluster, until Ctrl-C" },
+	{ "bootstrap", true, "HOST:PORT", "serve the console for the cluster with these brokers" },
+	{ "command-config", true, "FILE", "serve the console for the cluster in this client properties file" },
+	{ "port", true, "PORT", "the console's port on 127.0.0.1 (default 9081, or any free port)" },
 	{ "endpoint-url", true, "URL", "the control plane (default: AWS_ENDPOINT_URL, or http://127.0.0.1:9080)" },
 	{ "output", true, "FORMAT", "table (default) or json" },
 	{ "help", false, NULL, "this text" },

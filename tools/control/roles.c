@@ -76,13 +76,15 @@ static int delete_provider(const struct cli *c, const struct msk_client *client)
 /* options: moldau-roles.1 */
 static const struct cli_option options[] = {
 	{ "policy", true, "FILE", "create, set-policy: an IAM policy in JSON" },
-	{ "read-only", false, NULL, "create, set-policy: it may describe, list, and read without a group" },
-	{ "full-access", false, NULL, "create, set-policy: it may do everything" },
+	{ "read-only", false, NULL,
+	  "create, set-policy: allow describing, listing, and reading without a consumer group" },
+	{ "full-access", false, NULL, "create, set-policy: allow all actions" },
 	{ "trust-policy", true, "FILE", "create, set-trust-policy: who may assume the role, in JSON" },
 	{ "max-session", true, "SECONDS", "create: how long a session may last (default 3600)" },
 	{ "tag", true, "KEY=VALUE", "create: for aws:PrincipalTag in policies; may be repeated" },
-	{ "key-set", true, "FILE", "set-provider: the JSON Web Key Set that its tokens are signed with" },
-	{ "audience", true, "TEXT", "set-provider: of its tokens (default " DEFAULT_AUDIENCE "); may be repeated" },
+	{ "key-set", true, "FILE", "set-provider: the JSON Web Key Set that verifies the provider's tokens" },
+	{ "audience", true, "TEXT",
+	  "set-provider: the tokens' audience (default " DEFAULT_AUDIENCE "); may be repeated" },
 	IAM_COMMON,
 };
 

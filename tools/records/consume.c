@@ -17,8 +17,8 @@
 
 /* options: moldau-consume.1 */
 static const struct cli_option options[] = {
-	{ "topic", true, "TOPIC", "the same as the argument" },
-	{ "group", true, "GROUP", "share the partitions with other members of this group, and go on where it was" },
+	{ "topic", true, "TOPIC", "an alternative to the TOPIC argument" },
+	{ "group", true, "GROUP", "join this consumer group, and resume from its committed offsets" },
 	{ "from-beginning", false, NULL, "start at the oldest record" },
 	{ "offset", true, "N", "start at this offset (needs --partition), -N before the end, or at beginning or end" },
 	{ "from", true, "TIME", "start at this time, as 2026-12-23T10:30:00 (UTC) or 15m (ago)" },
@@ -27,23 +27,24 @@ static const struct cli_option options[] = {
 	{ "partition", true, "N", "only this partition, or these: 0,2,5-7" },
 	{ "count", true, "N", "stop after this many records" },
 	{ "exit-at-end", false, NULL, "stop at the end of all partitions" },
-	{ "isolation", true, "LEVEL", "committed leaves out aborted and open transactions (default uncommitted)" },
-	{ "filter", true, "EXPRESSION", "only records that pass, as in 'value.total > 100 and headers.trace'" },
+	{ "isolation", true, "LEVEL", "uncommitted (default), or committed to omit aborted and open transactions" },
+	{ "filter", true, "EXPRESSION", "only records that match, such as 'value.total > 100 and headers.trace'" },
 	{ "match-key", true, "REGEX", "only records whose key matches" },
 	{ "match-value", true, "REGEX", "only records whose value matches" },
-	{ "match-header", true, "NAME[=REGEX]", "only records with such a header" },
+	{ "match-header", true, "NAME[=REGEX]", "only records with a matching header" },
 	{ "keys", false, NULL, "print the key and a tab before the value" },
-	{ "show", true, "LIST", "likewise: all, or some of topic,partition,offset,timestamp,headers,key" },
+	{ "show", true, "LIST",
+	  "fields to print before the value: all, or any of topic,partition,offset,timestamp,headers,key" },
 	{ "format", true, "FORMAT", "as in kcat and rpk: '%t %p %o %D %h %k %s\\n'" },
 	{ "registry", true, "URL", "decode Avro, Protobuf and JSON Schema with this schema registry" },
 	{ "value-schema", true, "FILE", "decode values with this .avsc, .proto or .json file instead" },
 	{ "key-schema", true, "FILE", "the same for keys" },
 	{ "value-message", true, "NAME", "the message of that .proto file (default: the first)" },
 	{ "key-message", true, "NAME", "the same for keys" },
-	{ "proto-path", true, "DIRECTORY", "where its imports are; may be given several times" },
-	{ "value-type", true, "TYPE", "values are of Kafka's serializer for " PRIMITIVE_NAMES },
+	{ "proto-path", true, "DIRECTORY", "where to look for .proto imports; may be given several times" },
+	{ "value-type", true, "TYPE", "decode values written by Kafka's serializer for " PRIMITIVE_NAMES },
 	{ "key-type", true, "TYPE", "the same for keys" },
-	{ "raw", false, NULL, "decode nothing" },
+	{ "raw", false, NULL, "do not decode keys or values" },
 	CLI_COMMON
 };
 

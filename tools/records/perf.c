@@ -14,14 +14,15 @@
 
 /* options: moldau-perf.1 */
 static const struct cli_option options[] = {
-	{ "rate", true, "RECORDS", "records a second (default 0: as many as the cluster takes)" },
-	{ "record-size", true, "BYTES", "of each value (default 500)" },
+	{ "rate", true, "RECORDS", "records per second (default 0: unlimited)" },
+	{ "record-size", true, "BYTES", "size of each value (default 500)" },
 	{ "seconds", true, "N", "how long to measure (default 10)" },
-	{ "warmup", true, "SECONDS", "of load before the measurement (default 2)" },
-	{ "linger", true, "MS", "how long a record waits for others at a fixed rate (default 5)" },
+	{ "warmup", true, "SECONDS", "how long to run the load before measuring (default 2)" },
+	{ "linger", true, "MS", "the producers' linger.ms when --rate is set (default 5)" },
 	{ "connections", true, "N", "producers and consumers for each broker (default 2)" },
-	{ "partitions", true, "N", "of the temporary topic (default 12)" },
-	{ "replication-factor", true, "N", "of the temporary topic (default 3, or the number of brokers)" },
+	{ "partitions", true, "N", "partitions of the temporary topic (default 12)" },
+	{ "replication-factor", true, "N",
+	  "replication factor of the temporary topic (default 3, or the number of brokers)" },
 	{ "config", true, "NAME=VALUE", "a setting of the temporary topic; may be repeated" },
 	CLI_COMMON
 };

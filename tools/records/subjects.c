@@ -19,11 +19,11 @@ static const struct cli_option options[] = {
 	{ "id", true, "N", "show: the schema with this id, instead of a subject's" },
 	{ "type", true, "TYPE", "register, check: avro, protobuf or json (default: by the file's extension)" },
 	{ "reference", true, "NAME=SUBJECT[:N]",
-	  "register, check: an import or named type and its subject; may be given several times" },
-	{ "set", true, "LEVEL", "compatibility: change the level; \"" INHERIT "\" removes a subject's own" },
-	{ "permanent", false, NULL, "delete: also forget the schema, so that its records cannot be decoded" },
+	  "register, check: an import or named type, and the subject that defines it; may be given several times" },
+	{ "set", true, "LEVEL", "compatibility: change the level; \"" INHERIT "\" removes the override" },
+	{ "permanent", false, NULL, "delete: hard-delete the schema, so that its records can no longer be decoded" },
 	{ "yes", false, NULL, "delete: do not ask before a permanent deletion" },
-	{ "registry", true, "URL", "another schema registry than the cluster's own" },
+	{ "registry", true, "URL", "use this schema registry instead of the cluster's" },
 	CLI_COMMON
 };
 

@@ -10,10 +10,10 @@
 /* options: moldau-tier.1 */
 static const struct cli_option options[] = {
 	{ "config", true, "FILE", "check: a broker's settings, or the file of moldau-control --tiered-storage" },
-	{ "set", true, "NAME=VALUE", "check: a setting that is stronger than the file; may be given several times" },
-	{ "force", false, NULL, "take-over: also from a copy of this cluster that may still be running" },
+	{ "set", true, "NAME=VALUE", "check: override a setting in the --config file; may be given several times" },
+	{ "force", false, NULL, "take-over: proceed even if another copy of this cluster may still be running" },
 	{ "partition", true, "N", "accept-loss, discard: only this partition" },
-	{ "dry-run", false, NULL, "accept-loss, discard: print what would be given up and change nothing" },
+	{ "dry-run", false, NULL, "accept-loss, discard: print which records would be lost, and change nothing" },
 	CLI_COMMON
 };
 

@@ -11,12 +11,14 @@
 
 /* options: moldau-clients.1 */
 static const struct cli_option options[] = {
-	{ "topic", true, "TOPIC", "only those that write or read this topic, or were refused it" },
+	{ "topic", true, "TOPIC", "only clients that write or read this topic, or were denied access to it" },
 	{ "principal", true, "PRINCIPAL", "only this principal, as User:alice" },
 	{ "client-id", true, "ID", "only this client id" },
 	{ "address", true, "ADDRESS", "only this address" },
-	{ "broker", true, "ID", "only those of this broker" },
-	{ "since", true, "TIME", "also what has ended since then, as 15m (default 1h for refusals and with --topic)" },
+	{ "broker", true, "ID", "only clients of this broker" },
+	{ "since", true, "TIME",
+	  "include disconnected clients and refusals since this time, such as 15m "
+	  "(default 1h for refusals and with --topic)" },
 	CLI_COMMON
 };
 

@@ -18,20 +18,22 @@
 
 /* options: moldau-users.1 */
 static const struct cli_option options[] = {
-	{ "produce", true, "TOPIC", "create: may write to it, or with a final * to all that begin so; repeatable" },
-	{ "consume", true, "TOPIC", "create: may read it; likewise" },
-	{ "group", true, "GROUP", "create: may consume in this group; likewise" },
-	{ "transactional-id", true, "ID", "create: may use this transactional id; likewise" },
-	{ "streams", true, "APPLICATION-ID", "create: may run this Kafka Streams application; repeatable" },
-	{ "connect", true, "GROUP", "create: may run Kafka Connect with this group.id and topics GROUP-*" },
+	{ "produce", true, "TOPIC", "create: allow writing to this topic; a trailing * makes it a prefix; repeatable" },
+	{ "consume", true, "TOPIC", "create: allow reading this topic; a trailing * makes it a prefix; repeatable" },
+	{ "group", true, "GROUP",
+	  "create: allow using this consumer group; a trailing * makes it a prefix; repeatable" },
+	{ "transactional-id", true, "ID",
+	  "create: allow using this transactional id; a trailing * makes it a prefix; repeatable" },
+	{ "streams", true, "APPLICATION-ID", "create: allow running this Kafka Streams application; repeatable" },
+	{ "connect", true, "GROUP", "create: allow running Kafka Connect with this group.id and topics GROUP-*" },
 	{ "file", true, "FILE", "create: write the configuration to this file, not to the standard output" },
 	{ "client", true, "NAME", "create: print the configuration for java (default), librdkafka or kcat" },
 	{ "ca-file", true, "FILE", "create: where to write the CA for kcat (default kcat-ca.pem)" },
-	{ "password-stdin", false, NULL, "create: read the password from the standard input, and generate none" },
+	{ "password-stdin", false, NULL, "create: read the password from standard input instead of generating one" },
 	{ "reset-password", false, NULL, "create: replace the password if the user exists" },
 	{ "mechanism", true, "NAME", "create, set, delete: SCRAM-SHA-256 or SCRAM-SHA-512 (default: both)" },
-	{ "iterations", true, "N", "create, set: of the password hash, 4096 (default) to 16384" },
-	{ "password-file", true, "FILE", "create, set: its first line is the password" },
+	{ "iterations", true, "N", "create, set: iterations of the password hash, 4096 (default) to 16384" },
+	{ "password-file", true, "FILE", "create, set: read the password from the first line of this file" },
 	CLI_COMMON
 };
 
