@@ -60,10 +60,9 @@ def test_the_python_module_with_kraft(guest):
     """The module takes the tag for a release of Confluent Platform."""
     guest.run("docker tag moldau moldau:7.6.0")
     run("tools/python/bin/python", "-B", "-c", f"""if True:
-        import sys
-        sys.path.append("{TOP}/examples/testcontainers")
-        from test_msk import write_and_read
+        import runpy
         from testcontainers.community.kafka import KafkaContainer
+        write_and_read = runpy.run_path("{TOP}/examples/testcontainers/test_msk.py")["write_and_read"]
         kafka = KafkaContainer("moldau:7.6.0").with_kraft().start(timeout={PATIENCE_S})
         write_and_read(kafka.get_bootstrap_server())
         assert b"orders" in kafka.exec("moldau topics list").output

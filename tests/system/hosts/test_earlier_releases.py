@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from command.test_container_cluster import consume, kraft, produce, with_zookeeper
 from harness.cluster import BUILD
+from harness.container_cluster import consume, kraft, produce, with_zookeeper
 from harness.container_network import ContainerNetwork
 from harness.isolated import isolated_with_users, sh
 from harness.machines import PATIENT, TOP, VERSION, Application, World, install_all, moldau, wait_healthy
