@@ -416,7 +416,7 @@ def restore_copy(drill):
 
 @operation(BOTH, Effect.REWIND)
 def take_back(drill):
-    """Take a topic back, and restart the clients that the command names"""
+    """Roll a topic back, and restart the clients that the command names"""
     at, numbers = wait_for_restore_point(drill)
     command = "topics", "restore", ORDERS, "--at", at, "--keep-as", "orders-bad"
     drill.begin(newcomers_read=[PAYMENTS])
@@ -438,7 +438,7 @@ def take_back(drill):
 
 @operation(BOTH, Effect.REPLACEMENT)
 def force_take_back(drill):
-    """Take a topic back with `--force`, under running clients"""
+    """Roll a topic back with `--force`, under running clients"""
     at, numbers = wait_for_restore_point(drill)
     drill.begin(newcomers_read=[PAYMENTS])
     moldau("topics", "restore", ORDERS, "--at", at, "--keep-as", "orders-forced", "--force", "--yes")

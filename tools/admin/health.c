@@ -338,7 +338,7 @@ static void offer_backup(const struct report *r)
 
 	if (r->point_ms > 0)
 		printf("\nThe cluster has a backup. If an offline partition cannot return, "
-		       "`moldau topics restore TOPIC --at %s` takes its topic back to the newest restore point.\n",
+		       "`moldau topics restore TOPIC --at %s` rolls its topic back to the newest restore point.\n",
 		       backup_time(r->point_ms, time));
 }
 

@@ -192,9 +192,9 @@ static void print_result(const struct erasure *e)
 		puts("The erasure goes on without this command. With --erase, the command waits for its end.");
 	if (!e->kept_under[0])
 		return;
-	printable_line(stdout, "Since a take-back, they also belong to the backup of %s.", e->kept_under);
+	printable_line(stdout, "Because of a rollback, they are also part of the backup of %s.", e->kept_under);
 	if (kc_version(e->k, KAFKA_DELETE_BACKUP, ONLY_ID_VERSION) == ONLY_ID_VERSION)
-		puts("To erase them, with the restore points from before the take-back, add --erase.");
+		puts("To erase them, with the restore points from before the rollback, add --erase.");
 	else
 		printable_line(stdout, "To erase them, run `moldau backup delete --topic %s`.", e->kept_under);
 }

@@ -249,10 +249,10 @@ static int confirm_take_back(const struct command *cmd)
 {
 	if (cmd->op.kept_name.len <= 0 || cli_has(cmd->cli, "yes"))
 		return CLI_OK;
-	if (isatty(STDIN_FILENO) && cli_confirm("Take the topic back?"))
+	if (isatty(STDIN_FILENO) && cli_confirm("Roll the topic back?"))
 		return CLI_OK;
-	cli_error("nothing was changed", "the topic exists, and taking it back was not confirmed",
-		  "--yes takes it back, and --as NEW makes a copy beside it.");
+	cli_error("nothing was changed", "the topic exists, and the rollback was not confirmed",
+		  "Add --yes to roll it back, or --as NEW to restore a copy under another name.");
 	return CLI_FAILED;
 }
 
@@ -524,8 +524,8 @@ static int review_repetition(struct command *cmd, bool *ret_is_resumed)
 	if (!is_fixed)
 		return backup_print_error("nothing was changed",
 					  STR("this restore was carried out before, and the topic has been used since"),
-					  STR("--watch shows its result. --replace takes the topic back once more, by "
-					      "the time that the option means now."));
+					  STR("--watch shows its result. --replace rolls the topic back again, with "
+					      "the relative time counted from now."));
 	/* A fixed time means the same point again. Even without new records, the groups may have moved on since. */
 	cmd->request.replaces_running = true;
 	return send_request(cmd, true, ret_is_resumed);

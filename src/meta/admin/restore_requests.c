@@ -144,7 +144,7 @@ static struct str find_obstacle_to_take_back(struct control *x, const struct met
 {
 	/* A cancellation could not remove the unfinished topic. */
 	if (!conf_bool(x->conf, "delete.topic.enable"))
-		return STR("A topic cannot be taken back while delete.topic.enable is false.");
+		return STR("A topic cannot be rolled back while delete.topic.enable is false.");
 	if (mirror_is_read_only(t->mirror))
 		return STR("The topic is being written by a mirror, or by another restore.");
 	if (!meta_resolve_topic_conf(x->m, x->conf, x->node, t).backed_up)
@@ -334,7 +334,7 @@ static int16_t replace_operation(struct control *x, const struct start_restore_r
 		return discard_unfinished_topic(x, running, ret_message);
 	/* Only who may delete the topic decides what takes its place. */
 	if (!str_eq(q->taken_back, q->name))
-		return refuse(ret_message, KAFKA_TOPIC_ALREADY_EXISTS, STR("The running restore takes a topic back."));
+		return refuse(ret_message, KAFKA_TOPIC_ALREADY_EXISTS, STR("The running restore rolls a topic back."));
 	op->former_id = running->former_id;
 	op->has_changed = true;
 	int16_t code = choose_kept_name(x, q->kept_name, op, ret_message);
@@ -510,7 +510,7 @@ static int16_t fail_take_back(struct control *x, struct restore_operation op, st
 			      struct str *ret_message)
 {
 	if (!op.takes_back)
-		return refuse(ret_message, KAFKA_POLICY_VIOLATION, STR("The restore is no take-back."));
+		return refuse(ret_message, KAFKA_POLICY_VIOLATION, STR("The restore is not a rollback."));
 	int16_t code = discard_unfinished_topic(x, &op, ret_message);
 
 	if (code != KAFKA_NONE)
@@ -529,7 +529,7 @@ static int16_t exchange_topics(struct control *x, const struct restore_operation
 	if (!op->takes_back || !is_unfinished(x, restored, op))
 		return refuse(ret_message, KAFKA_POLICY_VIOLATION, STR("The restore has no topic to exchange."));
 	if (!has_id(present, &op->former_id))
-		return fail_take_back(x, *op, STR("the topic was deleted while it was being taken back"),
+		return fail_take_back(x, *op, STR("the topic was deleted during the rollback"),
 				      STR("The same command now restores the deleted topic."), ret_message);
 	if (control_has_overtaken(present, restored))
 		return fail_take_back(x, *op, STR("the topic's leader epochs have overtaken the restored ones"),

@@ -264,7 +264,7 @@ static const char *show_plan(const struct application *a, struct target *t)
 	else
 		tried = try_archive(a, t);
 	if (t->has_new_programs)
-		hosts_say(c, "  Would restart with its new programs.");
+		hosts_say(c, "  Needs a restart to run the newly installed release.");
 	json_t *settings = json_object_get(tried, "settings");
 
 	t->changes =
