@@ -28,6 +28,28 @@ int64_t date_parse_compact(struct str text)
 	return parse_iso_time(extended);
 }
 
+/*
+ * Stored policies may name a day that the month lacks, such as June 31, or a leap second. A policy that cannot be
+ * read would lock its key out, so these count on into the next month or minute.
+ */
+static int64_t parse_with_overflow(char *text, int32_t len)
+{
+	enum { DAY_AT = 8, SECOND_AT = 17 };
+	int64_t day, overflow = 0;
+
+	if (len >= DAY_AT + 2 && conf_parse_int((struct str){ text + DAY_AT, 2 }, &day) && day > 28 && day <= 31) {
+		memcpy(text + DAY_AT, "28", 2);
+		overflow += (day - 28) * DATE_DAY_S;
+	}
+	if (len >= SECOND_AT + 2 && memcmp(text + SECOND_AT - 1, ":60", 3) == 0) {
+		memcpy(text + SECOND_AT, "59", 2);
+		overflow++;
+	}
+	int64_t seconds = parse_iso_time(text);
+
+	return seconds < 0 ? -1 : seconds + overflow;
+}
+
 int64_t date_parse(struct str text)
 {
 	char copy[DATE_BYTES_MAX];
@@ -39,7 +61,7 @@ int64_t date_parse(struct str text)
 		return seconds < 0 ? -1 : seconds;
 	if (snprintf(copy, sizeof copy, "%.*s", (int)text.len, text.p) != text.len || text.len >= DATE_BYTES_MAX)
 		return -1;
-	return parse_iso_time(copy);
+	return parse_with_overflow(copy, text.len);
 }
 
 void date_format_compact(int64_t seconds, char ret[DATE_COMPACT_BYTES])

@@ -95,6 +95,9 @@ static const struct {
 	{ "'NotIpAddress':{'aws:SourceIp':'10.1.2.3'}", NO },
 	{ "'DateGreaterThan':{'aws:CurrentTime':'2026-11-22T11:30:51.9+01:00'}", YES },
 	{ "'DateLessThan':{'aws:CurrentTime':'2026-11-22'}", NO },
+	{ "'DateLessThan':{'aws:CurrentTime':'2099-06-31T00:00:00Z'}", YES },
+	{ "'DateGreaterThan':{'aws:CurrentTime':'2099-02-29'}", NO },
+	{ "'DateLessThan':{'aws:CurrentTime':'2099-06-32'}", REFUSED },
 	{ "'DateLessThanEquals':{'aws:TokenIssueTime':'2030-01-01T00:00Z'}", NO },
 	{ "'NumericGreaterThanEquals':{'aws:EpochTime':1795343452}", YES },
 	{ "'NumericNotEquals':{'aws:username':1}", UNKNOWN },
@@ -184,6 +187,14 @@ Test(policy, dates_agree_with_the_c_library)
 		text[rng_next(&rng) % strlen(text)] = 'x';
 		cr_assert_eq(date_parse(str_of(text)), -1, "%s", text);
 	}
+}
+
+Test(policy, a_date_that_does_not_exist_counts_on)
+{
+	cr_assert_eq(date_parse(STR("2099-06-31T00:00:00Z")), date_parse(STR("2099-07-01")));
+	cr_assert_eq(date_parse(STR("2099-02-31")), date_parse(STR("2099-03-03")));
+	cr_assert_eq(date_parse(STR("2099-12-31T23:59:60Z")), INT64_C(4102444800));
+	cr_assert_eq(date_parse(STR("2099-12-31T23:59:61Z")), -1);
 }
 
 static bool opens_to(struct str text, const struct signing_keys *role, const uint8_t *expected)
