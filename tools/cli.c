@@ -13,8 +13,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "base/strings.h"
-
-void (*cli_on_parse)(const char *program, const char *synopsis, const struct cli_option *options);
+#include "suggest.h"
 
 /* As kcat and rpk have them. A letter stands for the first of its options that the command has. */
 static const struct {
@@ -39,33 +38,12 @@ static const struct cli_option *find_short(const struct cli_option *options, cha
 	return NULL;
 }
 
-static char find_letter(const struct cli_option *options, const struct cli_option *option)
+char cli_find_letter(const struct cli_option *options, const struct cli_option *option)
 {
 	for (size_t i = 0; i < SHORT_OPTIONS; i++)
 		if (find_short(options, short_options[i].letter) == option)
 			return short_options[i].letter;
 	return '\0';
-}
-
-static void help(const struct cli *c, const char *synopsis, FILE *to)
-{
-	const char *examples = strstr(synopsis, "\n\n");
-
-	fprintf(to, "usage: %.*s\n", examples ? (int)(examples - synopsis) : (int)strlen(synopsis), synopsis);
-	if (to == stderr) {
-		fprintf(to, "See %s --help.\n", c->program);
-		return;
-	}
-	fputs("\noptions:\n", to);
-	for (const struct cli_option *o = c->options; o->name; o++) {
-		char left[64], letter = find_letter(c->options, o);
-
-		snprintf(left, sizeof left, "--%s%s%s", o->name, o->has_value ? " " : "",
-			 o->has_value ? o->value_name : "");
-		fprintf(to, "  %-28s %c%c  %s\n", left, letter ? '-' : ' ', letter ? letter : ' ', o->help);
-	}
-	if (examples)
-		fprintf(to, "\nexamples:%s\n", examples + 1);
 }
 
 /* An option's name; Kafka's tools have other ones for --bootstrap and --command-config. */
@@ -106,79 +84,6 @@ void cli_near_try(struct cli_near *n, const char *name)
 		n->best = d;
 		n->name = name;
 	}
-}
-
-/* The verbs that an option is for stand in front of its help: "create, alter: ...". */
-static bool is_for(const char *help, const char *verb)
-{
-	for (;; help += strspn(help, ", ")) {
-		size_t word = strcspn(help, ",: ");
-		char after = help[word];
-
-		if (after != ',' && after != ':')
-			return false;
-		if (word == strlen(verb) && memcmp(help, verb, word) == 0)
-			return true;
-		if (after == ':')
-			return false;
-		help += word;
-	}
-}
-
-bool cli_option_is_for(const struct cli_option *option, const char *verb)
-{
-	return is_for(option->help, verb);
-}
-
-/* An option of another verb would do nothing, and who gave it would think that it had. */
-static bool options_fit(const struct cli *c, const struct cli_verb *v, int n, const char *verb)
-{
-	for (const struct cli_option *o = c->options; o->name; o++) {
-		bool others = false;
-
-		if (!cli_has(c, o->name) || is_for(o->help, verb))
-			continue;
-		for (int i = 0; i < n; i++)
-			others |= is_for(o->help, v[i].name);
-		if (!others)
-			continue;
-		fprintf(stderr, "%s %s: --%s is for %.*s\n", c->program, verb, o->name, (int)strcspn(o->help, ":"),
-			o->help);
-		return false;
-	}
-	return true;
-}
-
-int cli_verb(const struct cli *c, const struct cli_verb *v, int n)
-{
-	const char *word = c->n_args > 0 ? c->args[0] : "";
-	struct cli_near near = cli_near(word);
-
-	for (int i = 0; i < n; i++) {
-		int args = c->n_args - 1;
-
-		cli_near_try(&near, v[i].name);
-		if (strcmp(word, v[i].name) != 0)
-			continue;
-		if (args >= v[i].least && args <= v[i].most)
-			return options_fit(c, v, n, word) ? i : -1;
-		if (args > v[i].most)
-			fprintf(stderr, "%s %s: unexpected argument \"%s\"\n", c->program, word,
-				c->args[v[i].most + 1]);
-		else
-			fprintf(stderr, "%s %s: an argument is missing\n", c->program, word);
-		fprintf(stderr, "  usage: %s %s%s%s [OPTION]...\n", c->program, word, *v[i].args ? " " : "", v[i].args);
-		return -1;
-	}
-	if (*word && near.name)
-		fprintf(stderr, "%s: unknown command \"%s\"; did you mean \"%s\"?\n", c->program, word, near.name);
-	else if (*word)
-		fprintf(stderr, "%s: unknown command \"%s\"\n", c->program, word);
-	else
-		fprintf(stderr, "%s: what to do?\n", c->program);
-	for (int i = 0; i < n; i++)
-		fprintf(stderr, "  %s %s%s%s\n", c->program, v[i].name, *v[i].args ? " " : "", v[i].args);
-	return -1;
 }
 
 /* a has one dash or two; len: of its name. */
@@ -223,18 +128,16 @@ static const struct cli_option *match_option(const struct cli *c, char **argv, i
 }
 
 /* Returns how many words it has taken; 0 after an error message. */
-static int take_option(struct cli *c, const char *synopsis, char **argv, int argc)
+static int take_option(struct cli *c, char **argv, int argc)
 {
 	const char *attached;
 	const struct cli_option *o = match_option(c, argv, argc, &attached);
 
-	if (strcmp(argv[0], "-h") == 0 || (o && strcmp(o->name, "help") == 0)) {
-		help(c, synopsis, stdout);
-		exit(CLI_OK);
-	}
+	if (strcmp(argv[0], "-h") == 0)
+		o = cli_find_option(c->options, "--help");
 	if (!o) {
 		unknown_option(c, argv[0], strcspn(argv[0] + 1, "=") - (argv[0][1] == '-'));
-		help(c, synopsis, stderr);
+		fprintf(stderr, "See %s --help.\n", c->program);
 		return 0;
 	}
 	if (o->has_value && !attached && argc == 1) {
@@ -254,15 +157,11 @@ static int take_option(struct cli *c, const char *synopsis, char **argv, int arg
 	return o->has_value && !attached ? 2 : 1;
 }
 
-bool cli_parse(struct cli *c, const char *program, const char *synopsis,
-	       const struct cli_option *options, int argc, char **argv)
+bool cli_parse(struct cli *c, int argc, char **argv)
 {
-	*c = (struct cli){ .program = program, .options = options };
 	bool only_args = false;
 
-	if (cli_on_parse)
-		cli_on_parse(program, synopsis, options);
-	for (int i = 0, taken; i < argc; i += taken) {
+	for (int i = 0, taken; i < argc && !cli_has(c, "help"); i += taken) {
 		char *a = argv[i];
 
 		taken = 1;
@@ -270,7 +169,7 @@ bool cli_parse(struct cli *c, const char *program, const char *synopsis,
 			only_args = true;
 		} else if (!only_args && a[0] == '-' && (a[1] == '-' || isalpha((unsigned char)a[1]))) {
 			/* "-5" is a value, "-p" would be the name of a topic: such names stand behind "--". */
-			taken = take_option(c, synopsis, argv + i, argc - i);
+			taken = take_option(c, argv + i, argc - i);
 		} else if (c->n_args < 64) {
 			c->args[c->n_args++] = a;
 		} else {
@@ -282,7 +181,7 @@ bool cli_parse(struct cli *c, const char *program, const char *synopsis,
 	}
 	const char *out = cli_value(c, "output", "table");
 	if (strcmp(out, "table") != 0 && strcmp(out, "json") != 0) {
-		fprintf(stderr, "%s: --output is table or json, not \"%s\"\n", program, out);
+		fprintf(stderr, "%s: --output must be table or json, not \"%s\"\n", c->program, out);
 		return false;
 	}
 	return true;
@@ -328,7 +227,7 @@ int64_t cli_number(const struct cli *c, const char *name, int64_t fallback, int6
 	errno = 0;
 	long long n = strtoll(v, &end, 10);
 	if (errno != 0 || *v == 0 || *end != 0 || n < min || n > max) {
-		fprintf(stderr, "%s: --%s is a number from %lld to %lld, not \"%s\"\n", c->program,
+		fprintf(stderr, "%s: --%s must be a number from %lld to %lld, not \"%s\"\n", c->program,
 			name, (long long)min, (long long)max, v);
 		exit(CLI_USAGE);
 	}
@@ -364,9 +263,9 @@ int64_t cli_time(const struct cli *c, const char *name, int64_t fallback)
 
 	if (!text || parse_time(text, &fallback))
 		return fallback;
-	snprintf(what, sizeof what, "--%s is a time in UTC, from 1970 on", name);
+	snprintf(what, sizeof what, "--%s must be a time after 1970", name);
 	cli_error(what, text,
-		  "As 2026-12-23T10:30:00, 2026-12-23T10:30+01:00, 15m (ago), now, or milliseconds since 1970.");
+		  "Use 2026-12-23T10:30:00 (UTC), 2026-12-23T10:30+01:00, 15m (ago), now, or milliseconds since 1970.");
 	exit(CLI_USAGE);
 }
 
@@ -384,11 +283,15 @@ bool cli_json(const struct cli *c)
 
 void cli_error(const char *what, const char *detail, const char *hint)
 {
-	printable_line(stderr, "moldau: %s", what);
+	suggest_line(stderr, "moldau: %s", what);
 	if (detail)
-		printable_line(stderr, "  %s", detail);
-	if (hint)
-		fprintf(stderr, "  %s\n", hint);
+		suggest_line(stderr, "  %s", detail);
+	if (!hint)
+		return;
+	char *text = suggest_copy(hint);
+
+	fprintf(stderr, "  %s\n", text);
+	mem_free(text);
 }
 
 bool cli_confirm(const char *question)

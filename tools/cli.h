@@ -21,7 +21,7 @@ struct cli_option {
 	const char *name;		/* long name without dashes */
 	bool has_value;
 	const char *value_name;		/* for --help */
-	const char *help;		/* "VERB, VERB: ...": for these only (cli_verb) */
+	const char *help;		/* "VERB, VERB: ...": for these only */
 };
 
 /* The parsed line of a subcommand: values by option name, then what is left. */
@@ -32,12 +32,11 @@ struct cli {
 	int n_set;
 	const char *args[64];
 	int n_args;
+	int verb;			/* the index of args[0] in the command's verbs, if it has any */
 };
 
-/* Fills c from argv (subcommand's own words). False: usage was printed to stderr; exit CLI_USAGE.
- * --help prints synopsis and options to stdout and exits 0; examples stand behind an empty line of the synopsis. */
-bool cli_parse(struct cli *c, const char *program, const char *synopsis,
-	       const struct cli_option *options, int argc, char **argv);
+/* Adds a subcommand's words to c, whose program and options are set. False: an error was printed. */
+bool cli_parse(struct cli *c, int argc, char **argv);
 /* Value of an option, or fallback. Repeated options: cli_values(). */
 const char *cli_value(const struct cli *c, const char *name, const char *fallback);
 bool cli_has(const struct cli *c, const char *name);
@@ -55,20 +54,8 @@ const char *cli_variable(const char *name);
 
 /* The option that a word such as "--count" or "-n" is, or NULL. */
 const struct cli_option *cli_find_option(const struct cli_option *options, const char *word);
-/* Whether the option's help begins with this verb. */
-bool cli_option_is_for(const struct cli_option *option, const char *verb);
-/* If set, cli_parse() calls it first. This is how completion learns a command's options. */
-extern void (*cli_on_parse)(const char *program, const char *synopsis, const struct cli_option *options);
-
-/* What a command can do; args are those behind the verb, as in its usage line. */
-struct cli_verb {
-	const char *name;
-	int least, most;		/* arguments */
-	const char *args;		/* "PATH VALUE"; "" for none */
-};
-/* Which of the n verbs the line begins with; -1: an error was printed, exit CLI_USAGE: also when an option is for
- * other verbs only. */
-int cli_verb(const struct cli *c, const struct cli_verb *v, int n);
+/* The option's short form, or '\0'. */
+char cli_find_letter(const struct cli_option *options, const struct cli_option *option);
 
 /* The name nearest to a word that is none, among those tried; NULL: none is near. */
 struct cli_near {
@@ -79,7 +66,8 @@ struct cli_near cli_near(const char *word);
 void cli_near_try(struct cli_near *n, const char *name);
 
 /* Three lines at most: what happened, the details, what to do next (the last two may be NULL).
- * Like the cells of tables, the first two may hold users' text, which is made printable. */
+ * Like the cells of tables, the first two may hold users' text, which is made printable.
+ * A command in backticks gets the options with which the user chose the cluster (suggest.h). */
 void cli_error(const char *what, const char *detail, const char *hint);
 /* Asks on the standard error, and reads a line of the standard input. True if that line begins with y or Y. */
 bool cli_confirm(const char *question);
@@ -110,42 +98,5 @@ void cli_json_bytes(struct json_t *o, const char *name, const uint8_t *p, int32_
 	{ "timeout", true, "SECONDS", "how long to wait for the cluster (default 30)" }, \
 	{ "help", false, NULL, "this text" }, \
 	{ NULL, false, NULL, NULL }
-
-int cmd_dev(int argc, char **argv);
-int cmd_console(int argc, char **argv);
-int cmd_channels(int argc, char **argv);
-int cmd_clusters(int argc, char **argv);
-int cmd_access_keys(int argc, char **argv);
-int cmd_ca(int argc, char **argv);
-int cmd_roles(int argc, char **argv);
-int cmd_debug(int argc, char **argv);
-int cmd_hosts(int argc, char **argv);
-int cmd_health(int argc, char **argv);
-int cmd_top(int argc, char **argv);
-int cmd_clients(int argc, char **argv);
-int cmd_brokers(int argc, char **argv);
-int cmd_rebalance(int argc, char **argv);
-int cmd_mirror(int argc, char **argv);
-int cmd_upgrade(int argc, char **argv);
-int cmd_tier(int argc, char **argv);
-int cmd_backup(int argc, char **argv);
-int cmd_restore(int argc, char **argv);
-int cmd_topics(int argc, char **argv);
-int cmd_produce(int argc, char **argv);
-int cmd_consume(int argc, char **argv);
-int cmd_schemas(int argc, char **argv);
-int cmd_perf(int argc, char **argv);
-int cmd_groups(int argc, char **argv);
-int cmd_transactions(int argc, char **argv);
-int cmd_configs(int argc, char **argv);
-int cmd_apply(int argc, char **argv);
-int cmd_export(int argc, char **argv);
-int cmd_acls(int argc, char **argv);
-int cmd_users(int argc, char **argv);
-int cmd_quotas(int argc, char **argv);
-int cmd_quorum(int argc, char **argv);
-int cmd_profile(int argc, char **argv);
-int cmd_relay(int argc, char **argv);
-int cmd_log(int argc, char **argv);
 
 #endif

@@ -1,4 +1,4 @@
-/* complete.c - see complete.h. Options come from the command's table, and verbs from its synopsis. */
+/* complete.c - see complete.h. Options and verbs come from the command's tables. */
 #include "complete.h"
 
 #include <fnmatch.h>
@@ -13,20 +13,12 @@
 #include "tools/records/registry_client.h"
 
 #define OFFER_FILES 1
-#define VERBS_MAX 32
-#define VERB_BYTES 32
 
 struct completion {
 	struct cli c;			/* the words before the current one */
 	const char *current;
-	char verbs[VERBS_MAX][VERB_BYTES];
-	int verbs_n;
+	const struct cli_command *command;
 };
-
-static struct {
-	int argc;
-	char **argv;
-} line;
 
 /* Any client may name a group, so what a terminal would act on is left out. */
 static void offer(const struct completion *s, struct str word)
@@ -175,79 +167,48 @@ static void offer_values(const struct completion *s, const char *place)
 	}
 }
 
-/* "moldau tier check|discard TOPIC [OPTION]..." before the examples: a verb follows the program or a bar. */
-static void read_verbs(struct completion *s, const char *program, const char *synopsis)
-{
-	int depth = 0;
-
-	for (const char *at = synopsis; *at && strncmp(at, "\n\n", 2) != 0 && s->verbs_n < VERBS_MAX; at++) {
-		const char *word = strncmp(at, program, strlen(program)) == 0 ? at + strlen(program) :
-				   *at == '|' && depth == 0 ? at + 1 : "";
-
-		depth += (*at == '[') - (*at == ']');
-		word += strspn(word, " ");
-		if (*word >= 'a' && *word <= 'z')
-			(void)snprintf(s->verbs[s->verbs_n++], VERB_BYTES, "%.*s",
-				       (int)strspn(word, "abcdefghijklmnopqrstuvwxyz-"), word);
-	}
-}
-
 static void offer_options(const struct completion *s)
 {
 	char word[64];
 
 	for (const struct cli_option *o = s->c.options; o->name; o++) {
-		bool is_for_some = false;
-
-		for (int i = 0; i < s->verbs_n; i++)
-			is_for_some |= cli_option_is_for(o, s->verbs[i]);
 		(void)snprintf(word, sizeof word, "--%s", o->name);
-		if (!is_for_some || s->c.n_args == 0 || cli_option_is_for(o, s->c.args[0]))
+		if (s->c.n_args == 0 || command_option_applies(s->command, o, s->c.args[0]))
 			offer(s, str_of(word));
 	}
 }
 
-/* Takes the place of cli_parse() in the command's function, and does not return to it. */
-static void on_command(const char *program, const char *synopsis, const struct cli_option *options)
+void complete_command(const struct cli_command *command, int argc, char **argv)
 {
 	static struct completion s;
 	static char timeout[] = "--timeout=2";
-	const struct cli_option *pending = line.argc > 1 ? cli_find_option(options, line.argv[line.argc - 2]) : NULL;
+	const struct cli_option *pending = argc > 1 ? cli_find_option(command->options, argv[argc - 2]) : NULL;
 	char *words[64], place[256];
 	int n = 0;
 
-	cli_on_parse = NULL;
 	pending = pending && pending->has_value ? pending : NULL;
-	for (int i = 0; i < line.argc - 1 - (pending != NULL) && n < 63; i++)
-		if (strcmp(line.argv[i], "--help") != 0 && strcmp(line.argv[i], "-h") != 0)
-			words[n++] = line.argv[i];
-	if (cli_find_option(options, "--timeout"))
+	for (int i = 0; i < argc - 1 - (pending != NULL) && n < 63; i++)
+		if (strcmp(argv[i], "--help") != 0 && strcmp(argv[i], "-h") != 0)
+			words[n++] = argv[i];
+	if (cli_find_option(command->options, "--timeout"))
 		words[n++] = timeout;
-	s.current = line.argv[line.argc - 1];
-	if (!cli_parse(&s.c, program, synopsis, options, n, words))
+	s.c = (struct cli){ .program = "moldau", .options = command->options };
+	s.command = command;
+	s.current = argv[argc - 1];
+	if (!cli_parse(&s.c, n, words))
 		exit(CLI_OK);
-	read_verbs(&s, program, synopsis);
-	(void)snprintf(place, sizeof place, "%s %s%s %d", program + strlen("moldau "), pending ? "--" : "",
-		       pending ? pending->name : s.verbs_n > 0 && s.c.n_args > 0 ? s.c.args[0] : "-", s.c.n_args);
+	(void)snprintf(place, sizeof place, "%s %s%s %d", command->name, pending ? "--" : "",
+		       pending ? pending->name : command->verbs_n > 0 && s.c.n_args > 0 ? s.c.args[0] :
+											  "-",
+		       s.c.n_args);
 	if (pending)
 		*strrchr(place, ' ') = '\0';
 	if (!pending && s.current[0] == '-')
 		offer_options(&s);
-	else if (pending || s.verbs_n == 0 || s.c.n_args > 0)
+	else if (pending || command->verbs_n == 0 || s.c.n_args > 0)
 		offer_values(&s, place);
 	else
-		for (int i = 0; i < s.verbs_n; i++)
-			offer(&s, str_of(s.verbs[i]));
-	exit(CLI_OK);
-}
-
-void complete_command(int (*run)(int argc, char **argv), int argc, char **argv)
-{
-	static char help[] = "--help";
-
-	line.argc = argc;
-	line.argv = argv;
-	cli_on_parse = on_command;
-	(void)run(1, (char *[]){ help, NULL });
+		for (int i = 0; i < command->verbs_n; i++)
+			offer(&s, str_of(command->verbs[i].name));
 	exit(CLI_OK);
 }

@@ -9,6 +9,7 @@
 #include "auth/entry_check.h"
 #include "base/strings.h"
 #include "base/text.h"
+#include "tools/command.h"
 #include "tools/users/propagation.h"
 
 /* options: moldau-acls.1 */
@@ -539,19 +540,28 @@ static int remove_acls(struct kc *k, const struct cli *c)
 	return status == CLI_OK ? propagation_wait(&propagation) : status;
 }
 
-int cmd_acls(int argc, char **argv)
-{
-	static const struct cli_verb verbs[] = { { "list", 0, 0, "" }, { "add", 0, 0, "" }, { "remove", 0, 0, "" } };
-	static int (*const run[])(struct kc *k, const struct cli *c) = { list_acls, add_acls, remove_acls };
-	static const struct admin_command command = {
-		"moldau acls",
-		"moldau acls list|add|remove [OPTION]...\n\n"
-		"  moldau acls add --allow-principal User:alice --producer --topic orders\n"
-		"  moldau acls add --allow-principal User:bob --consumer --topic orders --group billing\n"
-		"  moldau acls list --topic orders --resource-pattern-type match\n"
-		"  moldau acls remove --allow-principal User:alice",
-		options, verbs, sizeof verbs / sizeof *verbs, run,
-	};
+static const struct cli_verb verbs[] = {
+	{ "list", 0, 0, "", "list ACLs" },
+	{ "add", 0, 0, "", "add ACLs" },
+	{ "remove", 0, 0, "", "remove the ACLs that match the options" },
+};
 
-	return admin_command_run_for_access(&command, argc, argv);
+static int run_acls_command(const struct cli *c)
+{
+	static int (*const run[])(struct kc *k, const struct cli *c) = { list_acls, add_acls, remove_acls };
+
+	return admin_command_run(kc_open_for_access(c), c, run[c->verb]);
 }
+
+const struct cli_command cmd_acls = {
+	.name = "acls",
+	.summary = "manage ACLs",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.options = options,
+	.examples = "  moldau acls add --allow-principal User:alice --producer --topic orders\n"
+		    "  moldau acls add --allow-principal User:bob --consumer --topic orders --group billing\n"
+		    "  moldau acls list --topic orders --resource-pattern-type match\n"
+		    "  moldau acls remove --allow-principal User:alice\n",
+	.run = run_acls_command,
+};

@@ -8,40 +8,14 @@
 
 #define COLUMNS_MAX 8
 
-static int run_verb(const struct admin_command *command, struct kc *(*open_client)(const struct cli *),
-		    const char *own_verb, int argc, char **argv)
+int admin_command_run(struct kc *k, const struct cli *c, int (*run)(struct kc *k, const struct cli *c))
 {
-	struct cli c;
-
-	if (!cli_parse(&c, command->program, command->synopsis, command->options, argc, argv))
-		return CLI_USAGE;
-	int verb = cli_verb(&c, command->verbs, command->verbs_n);
-
-	if (verb < 0)
-		return CLI_USAGE;
-	struct kc *k = strcmp(command->verbs[verb].name, own_verb) == 0 ? kc_open_with_own_id(&c) : open_client(&c);
-
 	if (!k)
 		return CLI_UNREACHABLE;
-	int status = command->run[verb](k, &c);
+	int status = run(k, c);
 
 	kc_close(k);
 	return status;
-}
-
-int admin_command_run(const struct admin_command *command, int argc, char **argv)
-{
-	return run_verb(command, kc_open, "", argc, argv);
-}
-
-int admin_command_run_with_own_id(const struct admin_command *command, const char *own_verb, int argc, char **argv)
-{
-	return run_verb(command, kc_open, own_verb, argc, argv);
-}
-
-int admin_command_run_for_access(const struct admin_command *command, int argc, char **argv)
-{
-	return run_verb(command, kc_open_for_access, "", argc, argv);
 }
 
 int admin_command_call(struct kc *k, int32_t node, int16_t key, const void *request, void *response, const char *what)

@@ -6,20 +6,8 @@
 
 #include "tools/kclient.h"
 
-struct admin_command {
-	const char *program, *synopsis;
-	const struct cli_option *options;
-	const struct cli_verb *verbs;
-	int verbs_n;
-	int (*const *run)(struct kc *k, const struct cli *c);	/* by verb */
-};
-
-/* Parses the command line, connects and runs the verb; returns the exit status. */
-int admin_command_run(const struct admin_command *command, int argc, char **argv);
-/* The same, but one verb connects as kc_open_with_own_id() does. */
-int admin_command_run_with_own_id(const struct admin_command *command, const char *own_verb, int argc, char **argv);
-/* The same, but it connects as kc_open_for_access() does. */
-int admin_command_run_for_access(const struct admin_command *command, int argc, char **argv);
+/* Runs a verb, and closes the client. k is NULL if the cluster could not be reached. Returns the exit status. */
+int admin_command_run(struct kc *k, const struct cli *c, int (*run)(struct kc *k, const struct cli *c));
 /* Sends a request at the newest common version. Returns CLI_OK, or prints `what` with the reason and returns the exit
  * status. */
 int admin_command_call(struct kc *k, int32_t node, int16_t key, const void *request, void *response, const char *what);

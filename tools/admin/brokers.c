@@ -6,6 +6,7 @@
 #include "cluster_admin.h"
 #include "controller/loss.h"
 #include "tools/backup/lost_ends.h"
+#include "tools/command.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 #include "wire/offset_gaps.h"
@@ -294,38 +295,42 @@ static int check_ids(const struct command *x)
 	return CLI_OK;
 }
 
-int cmd_brokers(int argc, char **argv)
+static const struct cli_verb verbs[] = {
+	{ "list", 0, 0, "", "list the brokers, with their zones and replica counts" },
+	{ "drain", 1, BROKERS_MAX, "ID...", "move all replicas off brokers" },
+	{ "unregister", 1, 1, "ID", "remove a drained and stopped broker from the cluster" },
+	{ "accept-loss", 1, 1, "ID", "give up the records that only a lost broker had" },
+};
+
+static int run_brokers_command(const struct cli *c)
 {
-	static const struct cli_verb verbs[] = {
-		{ "list", 0, 0, "" }, { "drain", 1, BROKERS_MAX, "ID..." }, { "unregister", 1, 1, "ID" },
-		{ "accept-loss", 1, 1, "ID" },
-	};
 	static int (*const run[])(struct command *x) = { list_brokers, drain_brokers, unregister_broker, accept_loss };
-	struct cli c;
-	struct command x = { .cli = &c };
+	struct command x = { .cli = c };
 
-	if (!cli_parse(&c, "moldau brokers",
-		       "moldau brokers list|drain|unregister|accept-loss [ID]... [OPTION]...\n\n"
-		       "  moldau brokers\n"
-		       "  moldau brokers drain 4 5 6 --dry-run",
-		       options, argc, argv))
+	if (!parse_ids(&x))
 		return CLI_USAGE;
-	if (c.n_args == 0)
-		c.args[c.n_args++] = "list";
-	int verb = cli_verb(&c, verbs, sizeof verbs / sizeof verbs[0]);
-
-	if (verb < 0 || !parse_ids(&x))
-		return CLI_USAGE;
-	x.client = run[verb] == accept_loss ? kc_open_with_own_id(&c) : kc_open(&c);
+	x.client = run[c->verb] == accept_loss ? kc_open_with_own_id(c) : kc_open(c);
 	if (!x.client)
 		return CLI_UNREACHABLE;
-	int status = cluster_survey(x.client, run[verb] == list_brokers, &x.survey);
+	int status = cluster_survey(x.client, run[c->verb] == list_brokers, &x.survey);
 
 	if (status == CLI_OK)
 		status = check_ids(&x);
 	if (status == CLI_OK)
-		status = run[verb](&x);
+		status = run[c->verb](&x);
 	survey_release(&x.survey);
 	kc_close(x.client);
 	return status;
 }
+
+const struct cli_command cmd_brokers = {
+	.name = "brokers",
+	.summary = "list brokers, and take them out of the cluster",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.default_verb = "list",
+	.options = options,
+	.examples = "  moldau brokers\n"
+		    "  moldau brokers drain 4 5 6 --dry-run\n",
+	.run = run_brokers_command,
+};

@@ -7,6 +7,7 @@
 #include "requests.h"
 #include "read_back.h"
 #include "record_settings.h"
+#include "tools/command.h"
 
 /* options: moldau-configs.1 */
 static const struct cli_option options[] = {
@@ -307,22 +308,28 @@ static int reset_settings(struct kc *k, const struct cli *c)
 	return alter_settings(k, c, OPERATION_DELETE);
 }
 
-int cmd_configs(int argc, char **argv)
+static const struct cli_verb verbs[] = {
+	{ "describe", 0, NAMES_MAX, "[NAME]...", "show settings and where their values come from" },
+	{ "set", 1, NAMES_MAX, "NAME=VALUE...", "change settings" },
+	{ "reset", 1, NAMES_MAX, "NAME...", "return settings to their defaults" },
+};
+
+static int run_configs_command(const struct cli *c)
 {
-	static const struct cli_verb verbs[] = {
-		{ "describe", 0, NAMES_MAX, "[NAME]..." }, { "set", 1, NAMES_MAX, "NAME=VALUE..." },
-		{ "reset", 1, NAMES_MAX, "NAME..." },
-	};
 	static int (*const run[])(struct kc *k, const struct cli *c) = { describe_settings, set_settings,
 									 reset_settings };
-	static const struct admin_command command = {
-		"moldau configs",
-		"moldau configs describe|set|reset [NAME[=VALUE]]... [OPTION]...\n\n"
-		"  moldau configs describe --broker 1 --all\n"
-		"  moldau configs set --broker-defaults log.retention.ms=86400000\n"
-		"  moldau configs reset --topic orders retention.ms",
-		options, verbs, sizeof verbs / sizeof *verbs, run,
-	};
 
-	return admin_command_run(&command, argc, argv);
+	return admin_command_run(kc_open(c), c, run[c->verb]);
 }
+
+const struct cli_command cmd_configs = {
+	.name = "configs",
+	.summary = "show and change the settings of brokers, topics and groups",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.options = options,
+	.examples = "  moldau configs describe --broker 1 --all\n"
+		    "  moldau configs set --broker-defaults log.retention.ms=86400000\n"
+		    "  moldau configs reset --topic orders retention.ms\n",
+	.run = run_configs_command,
+};

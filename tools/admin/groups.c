@@ -9,6 +9,7 @@
 #include "base/vector.h"
 #include "groups.h"
 #include "os/clock_os.h"
+#include "tools/command.h"
 #include "tools/letters/letters.h"
 #include "tools/records/reader.h"
 #include "tools/topic_list.h"
@@ -653,7 +654,7 @@ static int describe(struct kc *k, const struct cli *c)
 	json_t *all = d.all;
 
 	for (size_t i = 0; !cli_json(c) && i < json_array_size(all); i++)
-		groups_print_findings(c, json_array_get(all, i));
+		groups_print_findings(json_array_get(all, i));
 	if (cli_json(c) || cli_table_rows(m) == 0)
 		cli_table_free(m);
 	else
@@ -711,27 +712,37 @@ static int delete(struct kc *k, const struct cli *c)
 	return status;
 }
 
-int cmd_groups(int argc, char **argv)
+static const struct cli_verb verbs[] = {
+	{ "list", 0, 0, "", "list groups" },
+	{ "describe", 0, GROUPS_MAX, "[GROUP]...", "show a group's members, committed offsets and lag" },
+	{ "reset", 1, 1, "GROUP --to-earliest|--to-latest|--to-offset N|...", "change a group's committed offsets" },
+	{ "delete", 1, GROUPS_MAX, "GROUP...", "delete groups, or their committed offsets for a topic" },
+	{ "export", 1, 1, "GROUP", "print a group's committed offsets as CSV" },
+	{ "import", 2, 2, "GROUP FILE", "commit the offsets in a CSV file for a group" },
+	{ "dead-letters", 1, 1, "GROUP", "list the records in a share group's dead-letter topic" },
+	{ "resend", 1, 1, "GROUP", "send dead-letter records back to their original topic" },
+};
+
+static int run_groups_command(const struct cli *c)
 {
-	static const struct cli_verb verbs[] = {
-		{ "list", 0, 0, "" }, { "describe", 0, GROUPS_MAX, "[GROUP]..." },
-		{ "reset", 1, 1, "GROUP --to-earliest|--to-latest|--to-offset N|..." },
-		{ "delete", 1, GROUPS_MAX, "GROUP..." }, { "export", 1, 1, "GROUP" }, { "import", 2, 2, "GROUP FILE" },
-		{ "dead-letters", 1, 1, "GROUP" }, { "resend", 1, 1, "GROUP" },
-	};
 	static int (*const run[])(struct kc *k, const struct cli *c) = {
 		list, describe, groups_reset, delete, groups_export, groups_import, letters_list, letters_resend,
 	};
-	static const struct admin_command command = {
-		"moldau groups",
-		"moldau groups list|describe|reset|delete|export|import|dead-letters|resend [GROUP]... [OPTION]...\n\n"
-		"  moldau groups describe billing --lag-seconds\n"
-		"  moldau groups reset billing --topic orders:2 --shift-by 1\n"
-		"  moldau groups export billing > offsets.csv\n"
-		"  moldau groups resend workers --letter 0:17\n"
-		"  moldau groups reset billing --topic orders --to-datetime 2026-12-23T10:30:00 --dry-run",
-		options, verbs, sizeof verbs / sizeof *verbs, run,
-	};
+	struct kc *k = run[c->verb] == describe ? kc_open_with_own_id(c) : kc_open(c);
 
-	return admin_command_run_with_own_id(&command, "describe", argc, argv);
+	return admin_command_run(k, c, run[c->verb]);
 }
+
+const struct cli_command cmd_groups = {
+	.name = "groups",
+	.summary = "manage consumer groups and their committed offsets",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.options = options,
+	.examples = "  moldau groups describe billing --lag-seconds\n"
+		    "  moldau groups reset billing --topic orders:2 --shift-by 1\n"
+		    "  moldau groups export billing > offsets.csv\n"
+		    "  moldau groups resend workers --letter 0:17\n"
+		    "  moldau groups reset billing --topic orders --to-datetime 2026-12-23T10:30:00 --dry-run\n",
+	.run = run_groups_command,
+};

@@ -139,9 +139,9 @@ void groups_duration_cell(struct cli_table *table, const json_t *ms);
 /* Its sentence, on one line. */
 void groups_print_finding(const char *prefix, const json_t *finding);
 /* The command that sets the limit which ends the finding. Returns false if there is none. */
-bool groups_print_limit(const struct cli *c, const char *group, const json_t *finding);
+bool groups_print_limit(const char *group, const json_t *finding);
 /* Both take an element of the JSON of `moldau groups describe`. */
-void groups_print_findings(const struct cli *c, const json_t *group);
+void groups_print_findings(const json_t *group);
 void groups_print_rebalances(const json_t *group);
 
 #endif

@@ -6,6 +6,7 @@
 #include "group/health/wording.h"
 #include "groups.h"
 #include "meta/group_config.h"
+#include "tools/suggest.h"
 
 #define REBALANCES_SHOWN 10
 #define DURATION_BYTES 40
@@ -155,53 +156,11 @@ void groups_duration_cell(struct cli_table *table, const json_t *ms)
 	cli_table_cell(table, "%s", json_is_integer(ms) ? bytes : "-");
 }
 
-/* As one word for a shell, since the command is there to be pasted. The caller frees it. */
-static char *quote_word(const char *word)
-{
-	static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:,/";
-	size_t len = strlen(word), bytes = 4 * len + 3;
-
-	if (len > 0 && strspn(word, plain) == len)
-		return mem_strdup(word, len);
-	struct text quoted = text_open(mem_alloc(bytes), bytes);
-
-	text_add(&quoted, "'");
-	for (const char *at = word; *at; at++)
-		if (*at == '\'')
-			text_add(&quoted, "'\\''");
-		else
-			text_put(&quoted, at, 1);
-	text_add(&quoted, "'");
-	return quoted.p;
-}
-
-/*
- * The options with which the user chose the cluster; the caller frees them. Without them, a pasted command would skip
- * a record on the default cluster. --property is left out, because it may hold a password.
- */
-static char *quote_destination(const struct cli *c)
-{
-	static const char *const names[] = { "profile", "cluster", "bootstrap", "command-config" };
-	char *options = mem_strdup("", 0);
-
-	for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-		if (!cli_has(c, names[i]))
-			continue;
-		char *value = quote_word(cli_value(c, names[i], ""));
-		size_t len = strlen(options), added = strlen(names[i]) + strlen(value) + sizeof " -- ";
-
-		options = mem_resize(options, len + added);
-		snprintf(options + len, added, " --%s %s", names[i], value);
-		mem_free(value);
-	}
-	return options;
-}
-
-static void print_steps(const struct cli *c, const char *group, const json_t *finding)
+static void print_steps(const char *group, const json_t *finding)
 {
 	long long partition = number_of(finding, "partition"), offset = number_of(finding, "record_offset");
-	char *topic = quote_word(text_of(finding, "topic")), *word = quote_word(group);
-	char *destination = quote_destination(c);
+	char *topic = suggest_quote(text_of(finding, "topic")), *word = suggest_quote(group);
+	char *destination = suggest_options("groups");
 
 	printable_line(stdout, "  Show it:  moldau consume %s --partition %lld --offset %lld --count 1 --show all%s",
 		       topic, partition, offset, destination);
@@ -214,7 +173,7 @@ static void print_steps(const struct cli *c, const char *group, const json_t *fi
 	mem_free(word);
 }
 
-bool groups_print_limit(const struct cli *c, const char *group, const json_t *finding)
+bool groups_print_limit(const char *group, const json_t *finding)
 {
 	const json_t *limit = json_object_get(finding, "suggested_limit");
 	const char *resource = text_of(limit, "resource");
@@ -225,7 +184,7 @@ bool groups_print_limit(const struct cli *c, const char *group, const json_t *fi
 
 	if (!name)
 		return false;
-	char *word = quote_word(name), *destination = quote_destination(c);
+	char *word = suggest_quote(name), *destination = suggest_options("configs");
 
 	printable_line(stdout, "  If this is normal:  moldau configs set --%s %s %s=%lld%s", resource, word,
 		       text_of(limit, "name"), number_of(limit, "value"), destination);
@@ -242,7 +201,7 @@ void groups_print_finding(const char *prefix, const json_t *finding)
 		       id ? id : "", id ? "." : "");
 }
 
-void groups_print_findings(const struct cli *c, const json_t *group)
+void groups_print_findings(const json_t *group)
 {
 	const json_t *findings = json_object_get(group, "findings");
 	const char *name = text_of(group, "group");
@@ -256,8 +215,8 @@ void groups_print_findings(const struct cli *c, const json_t *group)
 		mem_free(prefix);
 		printable_line(stdout, "  %s", text_of(finding, "advice"));
 		if (json_is_integer(json_object_get(finding, "record_offset")) && text_of(finding, "topic"))
-			print_steps(c, name, finding);
-		groups_print_limit(c, name, finding);
+			print_steps(name, finding);
+		groups_print_limit(name, finding);
 		putchar('\n');
 	}
 }

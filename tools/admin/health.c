@@ -11,6 +11,7 @@
 #include "read_back.h"
 #include "record_settings.h"
 #include "tools/backup/session.h"
+#include "tools/command.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 #include "wire/mirror_gen.h"
@@ -255,7 +256,7 @@ static json_t *messages_to_json(const struct problem_list *list, bool errors)
 	return messages;
 }
 
-static void print_problem(const struct cli *c, const listed_problem *p, const json_t *findings)
+static void print_problem(const listed_problem *p, const json_t *findings)
 {
 	time_t seconds = (time_t)(p->since_ms / 1000);
 	char since[64] = "";
@@ -268,11 +269,11 @@ static void print_problem(const struct cli *c, const listed_problem *p, const js
 		groups_print_finding("  ", json_array_get(findings, i));
 	printable_line(stdout, "  %.*s (%.*s%s)", p->advice.len, p->advice.p, p->code.len, p->code.p, since);
 	for (size_t i = 0; i < json_array_size(findings); i++)
-		if (groups_print_limit(c, p->name.p, json_array_get(findings, i)))
+		if (groups_print_limit(p->name.p, json_array_get(findings, i)))
 			break;
 }
 
-static void print_problems(const struct cli *c, const struct report *r, bool of_applications)
+static void print_problems(const struct report *r, bool of_applications)
 {
 	const char *heading = of_applications ? "\nApplications\n" : "\n";
 
@@ -281,7 +282,7 @@ static void print_problems(const struct cli *c, const struct report *r, bool of_
 			continue;
 		fputs(heading, stdout);
 		heading = "";
-		print_problem(c, &r->problems.v[i], json_array_get(r->findings, (size_t)i));
+		print_problem(&r->problems.v[i], json_array_get(r->findings, (size_t)i));
 	}
 }
 
@@ -367,8 +368,8 @@ static void print_report(const struct cli *c, const struct survey *s, const stru
 		printf("quorum      %d of %d alive, led by node %d\n", r->voters_alive, r->voters, r->quorum_leader);
 	print_partitions(s, r);
 	offer_backup(r);
-	print_problems(c, r, false);
-	print_problems(c, r, true);
+	print_problems(r, false);
+	print_problems(r, true);
 }
 
 /* Simply trying would count as a denial in each run of a monitoring probe, and operators alert on that count. */
@@ -408,27 +409,32 @@ static int check_health(struct kc *k, const struct cli *c, const struct survey *
 	return status;
 }
 
-int cmd_health(int argc, char **argv)
+static int run_health_command(const struct cli *c)
 {
 	struct survey survey;
-	struct cli c;
 
-	if (!cli_parse(&c, "moldau health", "moldau health [OPTION]...\n\n  moldau health --output json", options, argc,
-		       argv))
-		return CLI_USAGE;
-	if (c.n_args > 0) {
+	if (c->n_args > 0) {
 		cli_error("moldau health takes no arguments", NULL, "Name the cluster with --bootstrap.");
 		return CLI_USAGE;
 	}
-	struct kc *k = kc_open_with_own_id(&c);
+	struct kc *k = kc_open_with_own_id(c);
 
 	if (!k)
 		return CLI_UNREACHABLE;
 	int status = cluster_survey(k, false, &survey);
 
 	if (status == CLI_OK)
-		status = check_health(k, &c, &survey);
+		status = check_health(k, c, &survey);
 	survey_release(&survey);
 	kc_close(k);
 	return status;
 }
+
+const struct cli_command cmd_health = {
+	.name = "health",
+	.summary = "check the cluster, and list its problems",
+	.args = "",
+	.options = options,
+	.examples = "  moldau health --output json\n",
+	.run = run_health_command,
+};

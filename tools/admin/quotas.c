@@ -5,6 +5,7 @@
 #include "auth/entry_check.h"
 #include "base/conf.h"
 #include "base/strings.h"
+#include "tools/command.h"
 
 /* options: moldau-quotas.1 */
 static const struct cli_option options[] = {
@@ -153,21 +154,27 @@ static int remove_quotas(struct kc *k, const struct cli *c)
 	return alter_quotas(k, c, ops, n);
 }
 
-int cmd_quotas(int argc, char **argv)
-{
-	static const struct cli_verb verbs[] = {
-		{ "list", 0, 0, "" }, { "set", 1, QUOTA_KEY_N, "NAME=NUMBER..." },
-		{ "remove", 0, QUOTA_KEY_N, "[NAME]..." },
-	};
-	static int (*const run[])(struct kc *k, const struct cli *c) = { list_quotas, set_quotas, remove_quotas };
-	static const struct admin_command command = {
-		"moldau quotas",
-		"moldau quotas list|set|remove [NAME[=NUMBER]]... [OPTION]...\n\n"
-		"  moldau quotas set --user alice producer_byte_rate=1048576 consumer_byte_rate=2097152\n"
-		"  moldau quotas set --ip-defaults connection_creation_rate=100\n"
-		"  moldau quotas remove --user alice",
-		options, verbs, sizeof verbs / sizeof *verbs, run,
-	};
+static const struct cli_verb verbs[] = {
+	{ "list", 0, 0, "", "list quotas" },
+	{ "set", 1, QUOTA_KEY_N, "NAME=NUMBER...", "set quotas for a user, client ID or IP address" },
+	{ "remove", 0, QUOTA_KEY_N, "[NAME]...", "remove quotas" },
+};
 
-	return admin_command_run(&command, argc, argv);
+static int run_quotas_command(const struct cli *c)
+{
+	static int (*const run[])(struct kc *k, const struct cli *c) = { list_quotas, set_quotas, remove_quotas };
+
+	return admin_command_run(kc_open(c), c, run[c->verb]);
 }
+
+const struct cli_command cmd_quotas = {
+	.name = "quotas",
+	.summary = "manage client quotas",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.options = options,
+	.examples = "  moldau quotas set --user alice producer_byte_rate=1048576 consumer_byte_rate=2097152\n"
+		    "  moldau quotas set --ip-defaults connection_creation_rate=100\n"
+		    "  moldau quotas remove --user alice\n",
+	.run = run_quotas_command,
+};

@@ -13,6 +13,7 @@
 #include "tools/admin/requests.h"
 #include "tools/admin/topic_sizes.h"
 #include "tools/backup/restore.h"
+#include "tools/command.h"
 #include "tools/kclient.h"
 #include "tools/topic_list.h"
 #include "wire/kafka_api.h"
@@ -605,32 +606,41 @@ static int add_partitions(struct kc *k, const struct cli *c)
 	return CLI_OK;
 }
 
-int cmd_topics(int argc, char **argv)
+static const struct cli_verb verbs[] = {
+	{ "list", 0, 0, "", "list topics" },
+	{ "create", 1, TOPICS_MAX, "TOPIC...", "create topics" },
+	{ "describe", 0, TOPICS_MAX, "[TOPIC]...", "show partitions, replicas and settings" },
+	{ "alter", 1, TOPICS_MAX, "TOPIC... --config NAME=VALUE", "change the settings of topics" },
+	{ "delete", 1, TOPICS_MAX, "TOPIC...", "delete topics" },
+	{ "add-partitions", 1, 1, "TOPIC --partitions N", "raise a topic's partition count" },
+	{ "delete-records", 1, 1, "TOPIC[:0,2] --to-offset N|--to-datetime TIME|--all",
+	  "delete the oldest records of a topic" },
+	{ "groups", 1, 1, "TOPIC", "list the groups that consume a topic" },
+	{ "move", 1, 1, "TOPIC:PARTITION --to A,B,C|--cancel", "reassign a partition to other brokers" },
+	{ "restore", 1, 1, "TOPIC [--at TIME]", "restore a topic from the backup to a point in time" },
+};
+
+static int run_topics_command(const struct cli *c)
 {
-	static const struct cli_verb verbs[] = {
-		{ "list", 0, 0, "" }, { "create", 1, TOPICS_MAX, "TOPIC..." },
-		{ "describe", 0, TOPICS_MAX, "[TOPIC]..." },
-		{ "alter", 1, TOPICS_MAX, "TOPIC... --config NAME=VALUE" },
-		{ "delete", 1, TOPICS_MAX, "TOPIC..." }, { "add-partitions", 1, 1, "TOPIC --partitions N" },
-		{ "delete-records", 1, 1, "TOPIC[:0,2] --to-offset N|--to-datetime TIME|--all" },
-		{ "groups", 1, 1, "TOPIC" }, { "move", 1, 1, "TOPIC:PARTITION --to A,B,C|--cancel" },
-		{ "restore", 1, 1, "TOPIC [--at TIME]" },
-	};
 	static int (*const run[])(struct kc *k, const struct cli *c) = { list, create, describe, alter,
 		topic_deletion_command, add_partitions, topic_offsets_delete_records, groups_of_topic, topic_move,
 		restore_topic_command };
-	static const struct admin_command command = {
-		"moldau topics",
-		"moldau topics list|create|describe|alter|delete|add-partitions|delete-records|groups|move|restore "
-		"[TOPIC]... [OPTION]...\n\n"
-		"  moldau topics create orders --partitions 6 --config retention.ms=86400000\n"
-		"  moldau topics alter orders --config retention.ms=3600000 --reset segment.bytes\n"
-		"  moldau topics add-partitions orders --partitions 12\n"
-		"  moldau topics delete-records orders:0 --to-offset 1000\n"
-		"  moldau topics move orders:3 --to 4,5,6\n"
-		"  moldau topics restore orders --at 2h",
-		options, verbs, sizeof verbs / sizeof *verbs, run,
-	};
+	struct kc *k = run[c->verb] == topic_offsets_delete_records ? kc_open_with_own_id(c) : kc_open(c);
 
-	return admin_command_run_with_own_id(&command, "delete-records", argc, argv);
+	return admin_command_run(k, c, run[c->verb]);
 }
+
+const struct cli_command cmd_topics = {
+	.name = "topics",
+	.summary = "manage topics",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.options = options,
+	.examples = "  moldau topics create orders --partitions 6 --config retention.ms=86400000\n"
+		    "  moldau topics alter orders --config retention.ms=3600000 --reset segment.bytes\n"
+		    "  moldau topics add-partitions orders --partitions 12\n"
+		    "  moldau topics delete-records orders:0 --to-offset 1000\n"
+		    "  moldau topics move orders:3 --to 4,5,6\n"
+		    "  moldau topics restore orders --at 2h\n",
+	.run = run_topics_command,
+};

@@ -2,6 +2,7 @@
 #include "base/array.h"
 #include "base/minmax.h"
 #include "base/vector.h"
+#include "tools/command.h"
 #include "tools/route.h"
 #include "transactions.h"
 
@@ -299,41 +300,44 @@ static int terminate(struct kc *k, const struct cli *c)
 	return CLI_OK;
 }
 
-int cmd_transactions(int argc, char **argv)
+static const struct cli_verb verbs[] = {
+	{ "list", 0, 0, "", "list transactional IDs and their states" },
+	{ "describe", 1, IDS_MAX, "ID...", "show a transaction's state and partitions" },
+	{ "terminate", 1, 1, "ID", "abort a producer's open transaction, and fence the producer" },
+	{ "producers", 1, 1, "TOPIC", "list the active producers of a topic" },
+	{ "hanging", 0, 1, "[TOPIC]", "find transactions that block read_committed consumers" },
+	{ "abort", 1, 1, "TOPIC --partition N --start-offset N", "abort a hanging transaction in one partition" },
+};
+
+static int run_transactions_command(const struct cli *c)
 {
-	static const struct cli_verb verbs[] = {
-		{ "list", 0, 0, "" }, { "describe", 1, IDS_MAX, "ID..." }, { "terminate", 1, 1, "ID" },
-		{ "producers", 1, 1, "TOPIC" }, { "hanging", 0, 1, "[TOPIC]" },
-		{ "abort", 1, 1, "TOPIC --partition N --start-offset N" },
-	};
 	static int (*const run[])(struct kc *k, const struct cli *c) = {
 		list, describe, terminate, transactions_producers, transactions_hanging, transactions_abort,
 	};
-	struct cli c;
 
-	if (!cli_parse(&c, "moldau transactions",
-		       "moldau transactions list|describe|terminate|producers|hanging|abort [ID|TOPIC]... "
-		       "[OPTION]...\n\n"
-		       "  moldau transactions list --state Ongoing\n"
-		       "  moldau transactions hanging\n"
-		       "  moldau transactions abort orders --partition 3 --start-offset 1200",
-		       options, argc, argv))
-		return CLI_USAGE;
-	int verb = cli_verb(&c, verbs, sizeof verbs / sizeof verbs[0]);
-
-	if (verb < 0)
-		return CLI_USAGE;
-	if (run[verb] == transactions_abort && !(cli_has(&c, "partition") && cli_has(&c, "start-offset"))) {
+	if (run[c->verb] == transactions_abort && !(cli_has(c, "partition") && cli_has(c, "start-offset"))) {
 		cli_error("abort needs --partition and --start-offset", NULL,
 			  "`moldau transactions hanging` shows both.");
 		return CLI_USAGE;
 	}
-	struct kc *k = kc_open(&c);
+	struct kc *k = kc_open(c);
 
 	if (!k)
 		return CLI_UNREACHABLE;
-	int status = run[verb](k, &c);
+	int status = run[c->verb](k, c);
 
 	kc_close(k);
 	return status;
 }
+
+const struct cli_command cmd_transactions = {
+	.name = "transactions",
+	.summary = "inspect transactions, and abort hanging ones",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.options = options,
+	.examples = "  moldau transactions list --state Ongoing\n"
+		    "  moldau transactions hanging\n"
+		    "  moldau transactions abort orders --partition 3 --start-offset 1200\n",
+	.run = run_transactions_command,
+};

@@ -5,6 +5,7 @@
 #include "cluster_admin.h"
 #include "config.h"
 #include "meta/level.h"
+#include "tools/command.h"
 #include "wire/kafka_error.h"
 #include "wire/mirror_gen.h"
 
@@ -149,24 +150,14 @@ static int finalize(struct kc *k, const struct cli *c)
 	return CLI_OK;
 }
 
-int cmd_upgrade(int argc, char **argv)
+static const struct cli_verb verbs[] = {
+	{ "status", 0, 0, "", "show each node's release and the cluster's feature level" },
+	{ "finalize", 0, 0, "", "turn on the new release's features; you cannot downgrade afterwards" },
+};
+
+static int run_upgrade_command(const struct cli *c)
 {
-	static const struct cli_verb verbs[] = { { "status", 0, 0, "" }, { "finalize", 0, 0, "" } };
-	struct cli c;
-
-	if (!cli_parse(&c, "moldau upgrade",
-		       "moldau upgrade status|finalize [OPTION]...\n\n"
-		       "  moldau upgrade status\n"
-		       "  moldau upgrade finalize",
-		       options, argc, argv))
-		return CLI_USAGE;
-	if (c.n_args == 0)
-		c.args[c.n_args++] = "status";
-	int verb = cli_verb(&c, verbs, sizeof verbs / sizeof verbs[0]);
-
-	if (verb < 0)
-		return CLI_USAGE;
-	struct kc *k = kc_open_with_own_id(&c);
+	struct kc *k = kc_open_with_own_id(c);
 	int status = CLI_FAILED;
 
 	if (!k)
@@ -176,7 +167,19 @@ int cmd_upgrade(int argc, char **argv)
 			  "It is Apache Kafka, another product, or a release that is too old for a rolling upgrade.",
 			  NULL);
 	else
-		status = verb == 0 ? show_status(k, &c) : finalize(k, &c);
+		status = c->verb == 0 ? show_status(k, c) : finalize(k, c);
 	kc_close(k);
 	return status;
 }
+
+const struct cli_command cmd_upgrade = {
+	.name = "upgrade",
+	.summary = "follow and finalize an upgrade",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.default_verb = "status",
+	.options = options,
+	.examples = "  moldau upgrade status\n"
+		    "  moldau upgrade finalize\n",
+	.run = run_upgrade_command,
+};

@@ -23,6 +23,7 @@
 #include "tools/apply/record_counts.h"
 #include "tools/apply/spec_files.h"
 #include "tools/client_config.h"
+#include "tools/command.h"
 #include "tools/records/registry_client.h"
 #include "tools/users/propagation.h"
 
@@ -278,25 +279,16 @@ static int report(const struct run *run, int status)
 	return status;
 }
 
-int cmd_apply(int argc, char **argv)
+static int run_apply_command(const struct cli *c)
 {
 	struct arena arena;
-	struct cli c;
 
-	if (!cli_parse(&c, "moldau apply",
-		       "moldau apply PATH... [OPTION]...\n\n"
-		       "  moldau apply kafka.yaml --dry-run\n"
-		       "  moldau apply kafka/ --profile production\n"
-		       "  moldau apply kafka.yaml --allow-data-loss old-orders\n\n"
-		       "\"man 5 moldau-apply\" describes the files, and \"moldau export\" writes a first one.",
-		       options, argc, argv))
-		return CLI_USAGE;
-	if (c.n_args == 0)
+	if (c->n_args == 0)
 		return admin_command_usage("name a YAML file, or a directory of them", "\"moldau export\" writes one.");
-	if (cli_has(&c, "exit-code") && !cli_has(&c, "dry-run"))
+	if (cli_has(c, "exit-code") && !cli_has(c, "dry-run"))
 		return admin_command_usage("--exit-code needs --dry-run", NULL);
-	const struct spec_files files = { c.args, c.n_args, apply_read_sections(&c), !cli_has(&c, "dry-run") };
-	struct run run = { .c = &c };
+	const struct spec_files files = { c->args, c->n_args, apply_read_sections(c), !cli_has(c, "dry-run") };
+	struct run run = { .c = c };
 
 	pool_init(&arena);
 	spec_files_load(&files, &arena, &run.spec);
@@ -306,3 +298,16 @@ int cmd_apply(int argc, char **argv)
 	arena_release(&arena);
 	return status;
 }
+
+const struct cli_command cmd_apply = {
+	.name = "apply",
+	.summary = "make topics, users, ACLs, quotas and schemas match a YAML file",
+	.args = "PATH...",
+	.options = options,
+	.examples = "  moldau apply kafka.yaml --dry-run\n"
+		    "  moldau apply kafka/ --profile production\n"
+		    "  moldau apply kafka.yaml --allow-data-loss old-orders\n"
+		    "\n"
+		    "\"man 5 moldau-apply\" describes the files, and \"moldau export\" writes a first one.\n",
+	.run = run_apply_command,
+};

@@ -8,6 +8,7 @@
 #include "tools/admin/admin_command.h"
 #include "tools/apply/live_read.h"
 #include "tools/apply/plan.h"
+#include "tools/command.h"
 #include "tools/records/registry_client.h"
 #include "wire/kafka_error.h"
 
@@ -345,21 +346,14 @@ static int print_file(const struct cli *c, json_t *file)
 	return problem ? CLI_FAILED : CLI_OK;
 }
 
-int cmd_export(int argc, char **argv)
+static int run_export_command(const struct cli *c)
 {
 	struct arena arena;
-	struct cli c;
 
-	if (!cli_parse(&c, "moldau export",
-		       "moldau export [OPTION]...\n\n"
-		       "  moldau export > kafka.yaml\n"
-		       "  moldau export --only topics --profile staging",
-		       options, argc, argv))
-		return CLI_USAGE;
-	if (c.n_args > 0)
-		return admin_command_usage("export writes to the standard output, and takes no argument", c.args[0]);
-	unsigned sections = apply_read_sections(&c);
-	struct kc *k = kc_open(&c);
+	if (c->n_args > 0)
+		return admin_command_usage("export writes to the standard output, and takes no argument", c->args[0]);
+	unsigned sections = apply_read_sections(c);
+	struct kc *k = kc_open(c);
 
 	if (!k)
 		return CLI_UNREACHABLE;
@@ -368,9 +362,19 @@ int cmd_export(int argc, char **argv)
 	int status = collect(&x, k, sections);
 
 	if (status == CLI_OK)
-		status = print_file(&c, x.file);
+		status = print_file(c, x.file);
 	json_decref(x.file);
 	arena_release(&arena);
 	kc_close(k);
 	return status;
 }
+
+const struct cli_command cmd_export = {
+	.name = "export",
+	.summary = "print topics, users, ACLs, quotas and schemas as a YAML file for apply",
+	.args = "",
+	.options = options,
+	.examples = "  moldau export > kafka.yaml\n"
+		    "  moldau export --only topics --profile staging\n",
+	.run = run_export_command,
+};

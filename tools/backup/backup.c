@@ -7,6 +7,7 @@
 #include "store/purge.h"
 #include "tools/admin/admin_command.h"
 #include "tools/admin/cluster_admin.h"
+#include "tools/command.h"
 #include "wire/batch.h"
 #include "wire/kafka_error.h"
 
@@ -502,57 +503,56 @@ static int run_on_cluster(const struct cli *c, enum verb verb)
 	return status;
 }
 
-int cmd_backup(int argc, char **argv)
+static const struct cli_verb verbs[] = {
+	[VERB_STATUS] = { "status", 0, 0, "", "show whether the backup is up to date" },
+	[VERB_POINTS] = { "points", 0, 0, "", "list restore points" },
+	[VERB_RESTORES] = { "restores", 0, 0, "", "list running and recent restores" },
+	[VERB_VERIFY] = { "verify", 0, 0, "", "read a restore point, and check that it is intact" },
+	[VERB_DELETE] = { "delete", 0, 0, "", "delete the backup of a deleted topic or cluster" },
+	[VERB_UNDELETE] = { "undelete", 0, 0, "", "recover deleted backup objects in a versioned bucket" },
+	[VERB_METADATA] = { "metadata", 1, 1, "FILE", "save a copy of the quorum's metadata to a file" },
+};
+
+static int run_backup_command(const struct cli *c)
 {
-	static const struct cli_verb verbs[] = {
-		[VERB_STATUS] = { "status", 0, 0, "" },
-		[VERB_POINTS] = { "points", 0, 0, "" },
-		[VERB_RESTORES] = { "restores", 0, 0, "" },
-		[VERB_VERIFY] = { "verify", 0, 0, "" },
-		[VERB_DELETE] = { "delete", 0, 0, "" },
-		[VERB_UNDELETE] = { "undelete", 0, 0, "" },
-		[VERB_METADATA] = { "metadata", 1, 1, "FILE" },
-	};
-	struct cli c;
-
-	if (!cli_parse(&c, "moldau backup", "moldau backup status|points|restores|verify|delete|undelete|metadata "
-					    "[FILE] [OPTION]...\n\n"
-					    "  moldau backup status\n"
-					    "  moldau backup points --topic orders\n"
-					    "  moldau backup verify --config /etc/moldau/broker.conf\n"
-					    "  moldau backup delete --topic orders --erase\n"
-					    "  moldau backup undelete --config broker.conf --since 2h\n"
-					    "  moldau backup metadata quorum.copy --quorum 10.0.0.1:9093",
-		       options, argc, argv))
-		return CLI_USAGE;
-	int verb = cli_verb(&c, verbs, sizeof verbs / sizeof *verbs);
-
-	if (verb < 0)
-		return CLI_USAGE;
-	if (verb == VERB_DELETE && cli_has(&c, "topic") == cli_has(&c, "from"))
+	if (c->verb == VERB_DELETE && cli_has(c, "topic") == cli_has(c, "from"))
 		return admin_command_usage("delete needs either --topic NAME or --from ID", NULL);
-	if (cli_has(&c, "erase") && (verb != VERB_DELETE || !cli_has(&c, "topic")))
+	if (cli_has(c, "erase") && (c->verb != VERB_DELETE || !cli_has(c, "topic")))
 		return admin_command_usage("--erase is for delete --topic NAME", NULL);
-	if ((cli_has(&c, "dry-run") || cli_has(&c, "yes")) && !cli_has(&c, "erase"))
+	if ((cli_has(c, "dry-run") || cli_has(c, "yes")) && !cli_has(c, "erase"))
 		return admin_command_usage("--dry-run and --yes need --erase", NULL);
-	if (cli_has(&c, "at") && (verb != VERB_VERIFY || cli_time(&c, "at", 1) <= 0))
+	if (cli_has(c, "at") && (c->verb != VERB_VERIFY || cli_time(c, "at", 1) <= 0))
 		return admin_command_usage("--at is for verify, and takes a time after 1970", NULL);
-	if (cli_has(&c, "since") != (verb == VERB_UNDELETE) || cli_time(&c, "since", 1) <= 0)
+	if (cli_has(c, "since") != (c->verb == VERB_UNDELETE) || cli_time(c, "since", 1) <= 0)
 		return admin_command_usage("undelete, and nothing else, takes --since with a time after 1970", NULL);
-	(void)cli_json(&c);
-	if (verb == VERB_METADATA && (cli_has(&c, "bootstrap") || cli_has(&c, "cluster")))
+	if (c->verb == VERB_METADATA && (cli_has(c, "bootstrap") || cli_has(c, "cluster")))
 		return admin_command_usage("metadata asks the quorum, which --quorum or --profile names", NULL);
-	if (verb == VERB_VERIFY && cli_has(&c, "cluster") && !backup_names_store(&c))
+	if (c->verb == VERB_VERIFY && cli_has(c, "cluster") && !backup_names_store(c))
 		return admin_command_usage("for a managed cluster, run `moldau clusters verify-backup NAME`", NULL);
-	if (verb == VERB_METADATA)
-		return backup_metadata(&c);
-	if (verb == VERB_STATUS && cli_has(&c, "from"))
+	if (c->verb == VERB_METADATA)
+		return backup_metadata(c);
+	if (c->verb == VERB_STATUS && cli_has(c, "from"))
 		return admin_command_usage("status asks a cluster, and takes no --from", NULL);
-	if (verb == VERB_RESTORES)
-		return restore_list_operations(&c);
-	if (verb == VERB_POINTS && !backup_names_store(&c))
-		return list_points_by_cluster(&c);
-	if (verb == VERB_POINTS || verb == VERB_VERIFY || verb == VERB_UNDELETE || cli_has(&c, "from"))
-		return run_on_store(&c, (enum verb)verb);
-	return run_on_cluster(&c, (enum verb)verb);
+	if (c->verb == VERB_RESTORES)
+		return restore_list_operations(c);
+	if (c->verb == VERB_POINTS && !backup_names_store(c))
+		return list_points_by_cluster(c);
+	if (c->verb == VERB_POINTS || c->verb == VERB_VERIFY || c->verb == VERB_UNDELETE || cli_has(c, "from"))
+		return run_on_store(c, (enum verb)c->verb);
+	return run_on_cluster(c, (enum verb)c->verb);
 }
+
+const struct cli_command cmd_backup = {
+	.name = "backup",
+	.summary = "inspect, verify and delete backups",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.options = options,
+	.examples = "  moldau backup status\n"
+		    "  moldau backup points --topic orders\n"
+		    "  moldau backup verify --config /etc/moldau/broker.conf\n"
+		    "  moldau backup delete --topic orders --erase\n"
+		    "  moldau backup undelete --config broker.conf --since 2h\n"
+		    "  moldau backup metadata quorum.copy --quorum 10.0.0.1:9093\n",
+	.run = run_backup_command,
+};

@@ -3,6 +3,7 @@
 #include "meta/restore_operations.h"
 #include "restore.h"
 #include "shortfall.h"
+#include "tools/command.h"
 #include "wire/kafka_error.h"
 
 /* options: moldau-restore.1 */
@@ -184,21 +185,22 @@ static int restore_by_command(const struct cli *c)
 	return status;
 }
 
-int cmd_restore(int argc, char **argv)
+static int run_restore_command(const struct cli *c)
 {
-	struct cli c;
-
-	if (!cli_parse(&c, "moldau restore",
-		       "moldau restore [OPTION]...\n\n"
-		       "  moldau restore --bootstrap new-broker:9092 --at 2h\n"
-		       "  moldau restore --topic orders --as old-orders --at 2h\n"
-		       "  moldau restore --config /etc/moldau/broker.conf --dry-run",
-		       options, argc, argv))
-		return CLI_USAGE;
-	if (find_usage_error(&c)) {
-		cli_error(find_usage_error(&c), NULL, "See moldau restore --help.");
+	if (find_usage_error(c)) {
+		cli_error(find_usage_error(c), NULL, "See moldau restore --help.");
 		return CLI_USAGE;
 	}
-	(void)cli_json(&c);
-	return backup_names_store(&c) ? restore_by_command(&c) : restore_by_cluster(&c, cli_value(&c, "topic", NULL));
+	return backup_names_store(c) ? restore_by_command(c) : restore_by_cluster(c, cli_value(c, "topic", NULL));
 }
+
+const struct cli_command cmd_restore = {
+	.name = "restore",
+	.summary = "restore a cluster or a topic from a backup",
+	.args = "",
+	.options = options,
+	.examples = "  moldau restore --bootstrap new-broker:9092 --at 2h\n"
+		    "  moldau restore --topic orders --as old-orders --at 2h\n"
+		    "  moldau restore --config /etc/moldau/broker.conf --dry-run\n",
+	.run = run_restore_command,
+};

@@ -1,6 +1,7 @@
 /* access_keys.c - `moldau access-keys`: creates, lists, changes and revokes the control plane's access keys. */
 #include "json/record.h"
 #include "iam_command.h"
+#include "tools/command.h"
 
 #define KEYS_PATH "/moldau/v1/access-keys"
 
@@ -77,29 +78,32 @@ static const struct cli_option options[] = {
 	IAM_COMMON,
 };
 
-int cmd_access_keys(int argc, char **argv)
+static const struct cli_verb verbs[] = {
+	{ "create", 1, 1, "NAME", "create an access key, and print its secret" },
+	{ "list", 0, 0, "", "list access keys" },
+	{ "revoke", 1, 1, "ID", "revoke an access key" },
+	{ "set-policy", 1, 1, "ID", "replace an access key's IAM policy" },
+};
+
+static int run_access_keys_command(const struct cli *c)
 {
-	static const struct cli_verb verbs[] = {
-		{ "create", 1, 1, "NAME" }, { "list", 0, 0, "" }, { "revoke", 1, 1, "ID" },
-		{ "set-policy", 1, 1, "ID" },
-	};
 	static int (*const run[])(const struct cli *c, const struct msk_client *client) = {
 		create_key, list_keys, revoke_key, set_policy,
 	};
 	struct msk_client client;
-	struct cli c;
 
-	if (!cli_parse(&c, "moldau access-keys",
-		       "moldau access-keys create NAME|list|set-policy ID|revoke ID [OPTION]...\n\n"
-		       "  . data/aws.env\n  (umask 077; moldau access-keys create viewer --read-only > viewer.env)",
-		       options, argc, argv))
-		return CLI_USAGE;
-	int verb = cli_verb(&c, verbs, (int)(sizeof verbs / sizeof verbs[0]));
+	int status = msk_client_init(&client, c);
 
-	if (verb < 0)
-		return CLI_USAGE;
-	(void)cli_json(&c);		/* refuses a wrong --output before anything is changed */
-	int status = msk_client_init(&client, &c);
-
-	return status == CLI_OK ? run[verb](&c, &client) : status;
+	return status == CLI_OK ? run[c->verb](c, &client) : status;
 }
+
+const struct cli_command cmd_access_keys = {
+	.name = "access-keys",
+	.summary = "manage the control plane's access keys",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.options = options,
+	.examples = "  . data/aws.env\n"
+		    "  (umask 077; moldau access-keys create viewer --read-only > viewer.env)\n",
+	.run = run_access_keys_command,
+};

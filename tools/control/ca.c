@@ -3,6 +3,7 @@
 
 #include "json/record.h"
 #include "iam_command.h"
+#include "tools/command.h"
 
 #define CA_PATH "/moldau/v1/ca"
 
@@ -93,26 +94,34 @@ static const struct cli_option options[] = {
 	IAM_COMMON,
 };
 
-int cmd_ca(int argc, char **argv)
+static const struct cli_verb verbs[] = {
+	{ "list", 0, 0, "", "show the CAs, and which clusters use them" },
+	{ "bundle", 0, 0, "", "print the CA certificates that clients must trust" },
+	{ "add", 0, 0, "", "add a new CA" },
+	{ "activate", 0, 0, "", "issue certificates from the new CA" },
+	{ "retire", 0, 0, "", "stop trusting the old CA" },
+	{ "rotate", 1, 1, "CLUSTER", "replace a cluster's internal CA" },
+};
+
+static int run_ca_command(const struct cli *c)
 {
-	static const struct cli_verb verbs[] = {
-		{ "list", 0, 0, "" }, { "bundle", 0, 0, "" }, { "add", 0, 0, "" }, { "activate", 0, 0, "" },
-		{ "retire", 0, 0, "" }, { "rotate", 1, 1, "CLUSTER" },
-	};
 	static int (*const run[])(const struct cli *c, const struct msk_client *client) = {
 		show_state, show_state, add_authority, activate_authority, retire_authority, rotate_cluster,
 	};
 	struct msk_client client;
-	struct cli c;
 
-	if (!cli_parse(&c, "moldau ca", "moldau ca list|bundle|add|activate|retire|rotate [CLUSTER] [OPTION]...\n\n"
-		       "  moldau ca add --identity intermediate.pem\n  moldau ca bundle > ca.pem", options, argc, argv))
-		return CLI_USAGE;
-	int verb = cli_verb(&c, verbs, (int)(sizeof verbs / sizeof verbs[0]));
+	int status = msk_client_init(&client, c);
 
-	if (verb < 0)
-		return CLI_USAGE;
-	int status = msk_client_init(&client, &c);
-
-	return status == CLI_OK ? run[verb](&c, &client) : status;
+	return status == CLI_OK ? run[c->verb](c, &client) : status;
 }
+
+const struct cli_command cmd_ca = {
+	.name = "ca",
+	.summary = "show and replace the control plane's certificate authorities",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.options = options,
+	.examples = "  moldau ca add --identity intermediate.pem\n"
+		    "  moldau ca bundle > ca.pem\n",
+	.run = run_ca_command,
+};

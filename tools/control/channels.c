@@ -7,6 +7,7 @@
 #include "clusters.h"
 #include "control/schemas/registries.h"
 #include "json/record.h"
+#include "tools/command.h"
 #include "tools/profile/profile_file.h"
 
 #define POLL_INTERVAL_MS 100
@@ -603,18 +604,19 @@ int channels_list_for(const struct cli *c, json_t **ret)
 	return status;
 }
 
-int cmd_channels(int argc, char **argv)
+static const struct cli_verb verbs[] = {
+	{ "create", 1, 1, "NAME", "create a channel" },
+	{ "list", 0, 0, "", "list channels" },
+	{ "describe", 1, 1, "NAME", "show a channel's settings, progress and problems" },
+	{ "update", 1, 1, "NAME", "change a channel's settings" },
+	{ "suspend", 1, 1, "NAME", "pause delivery" },
+	{ "resume", 1, 1, "NAME", "continue delivery" },
+	{ "redeliver", 1, 1, "NAME", "deliver the channel's dead-letter records again" },
+	{ "delete", 1, 1, "NAME", "delete a channel; the delivered data stays" },
+};
+
+static int run_channels_command(const struct cli *c)
 {
-	static const struct cli_verb verbs[] = {
-		{ "create", 1, 1, "NAME" },
-		{ "list", 0, 0, "" },
-		{ "describe", 1, 1, "NAME" },
-		{ "update", 1, 1, "NAME" },
-		{ "suspend", 1, 1, "NAME" },
-		{ "resume", 1, 1, "NAME" },
-		{ "redeliver", 1, 1, "NAME" },
-		{ "delete", 1, 1, "NAME" },
-	};
 	static int (*const run[])(const struct channels_command *cmd) = {
 		create_channel,
 		list_channels,
@@ -626,35 +628,33 @@ int cmd_channels(int argc, char **argv)
 		delete_channel,
 	};
 	static struct channels_command cmd;	/* stays reachable when a wrong option ends the program */
-	struct cli c;
 
-	if (!cli_parse(&c, "moldau channels",
-		       "moldau channels create|list|describe|update|suspend|resume|redeliver|delete\n"
-		       "    [NAME] [OPTION]...\n\n"
-		       "  moldau channels create orders-lake --cluster shop --topic orders \\\n"
-		       "      --iceberg http://catalog:8181 --table sales.orders\n"
-		       "  moldau channels create archive --cluster shop --topic orders --s3 s3://archive/orders\n"
-		       "  moldau channels list --cluster shop",
-		       options, argc, argv))
-		return CLI_USAGE;
-	int verb = cli_verb(&c, verbs, (int)(sizeof verbs / sizeof verbs[0]));
-
-	if (verb < 0)
-		return CLI_USAGE;
-	if (cli_has(&c, "dry-run") && run[verb] != resume_channel) {
+	if (cli_has(c, "dry-run") && run[c->verb] != resume_channel) {
 		cli_error("--dry-run is only for resume", NULL, NULL);
 		return CLI_USAGE;
 	}
-	(void)cli_json(&c);		/* refuses a wrong --output before anything is changed */
-	cli_require_single(&c, "topic");
-	cli_require_single(&c, "cluster");
-	int status = open_command(&cmd, &c);
+	cli_require_single(c, "topic");
+	cli_require_single(c, "cluster");
+	int status = open_command(&cmd, c);
 
 	if (status == CLI_OK && cmd.name[0])
 		status = find_channel(&cmd);
 	if (status == CLI_OK)
-		status = run[verb](&cmd);
+		status = run[c->verb](&cmd);
 	json_decref(cmd.channel_arn);
 	json_decref(cmd.cluster_arn);
 	return status;
 }
+
+const struct cli_command cmd_channels = {
+	.name = "channels",
+	.summary = "copy topics to Iceberg tables or to S3, exactly once",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.options = options,
+	.examples =
+		"  moldau channels create orders-lake --cluster shop --topic orders \\\n      --iceberg http://catalog:8181 --table sales.orders\n"
+		"  moldau channels create archive --cluster shop --topic orders --s3 s3://archive/orders\n"
+		"  moldau channels list --cluster shop\n",
+	.run = run_channels_command,
+};

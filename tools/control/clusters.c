@@ -6,6 +6,7 @@
 
 #include "clusters.h"
 #include "control/store/records.h"
+#include "tools/command.h"
 
 #define POLL_INTERVAL_MS 50
 #define OPERATIONS_SHOWN 10
@@ -449,73 +450,88 @@ static const struct cli_option options[] = {
 	{ NULL, false, NULL, NULL },
 };
 
-static const struct {
-	struct cli_verb verb;
-	int (*run)(const struct clusters_command *cmd);
-} commands[] = {
-	{ { "create", 1, 1, "NAME" }, create_cluster },
-	{ { "list", 0, 0, "" }, list_clusters },
-	{ { "describe", 1, 1, "NAME" }, describe_cluster },
-	{ { "delete", 1, 1, "NAME" }, delete_cluster },
-	{ { "scale", 2, 2, "NAME BROKERS" }, clusters_scale },
-	{ { "set-type", 2, 2, "NAME TYPE" }, clusters_set_type },
-	{ { "set-version", 2, 2, "NAME VERSION" }, clusters_set_version },
-	{ { "set-storage", 2, 2, "NAME GIB" }, clusters_set_storage },
-	{ { "set-autoscaling", 2, 2, "NAME MAX_GIB|off" }, clusters_set_auto_scaling },
-	{ { "set-monitoring", 2, 2, "NAME on|off" }, clusters_set_monitoring },
-	{ { "set-rebalancing", 2, 2, "NAME on|off" }, clusters_set_rebalancing },
-	{ { "configure", 1, 2, "NAME [FILE]" }, clusters_configure },
-	{ { "reboot", 2, 2, "NAME BROKER" }, clusters_reboot },
-	{ { "upgrade", 1, 1, "NAME" }, clusters_upgrade },
-	{ { "set-security", 1, 1, "NAME" }, clusters_set_security },
-	{ { "import-ca", 1, 1, "FILE" }, clusters_import_ca },
-	{ { "cancel", 1, 1, "NAME" }, clusters_cancel },
-	{ { "attach", 1, 1, "NAME" }, clusters_attach },
-	{ { "detach", 1, 1, "NAME" }, clusters_detach },
-	{ { "list-attached", 0, 0, "" }, clusters_list_attached },
-	{ { "set-tiered", 1, 1, "NAME" }, clusters_set_tiered },
-	{ { "set-registry", 2, 2, "NAME URL|none" }, clusters_set_registry },
-	{ { "set-backup", 2, 2, "NAME INTERVAL|off" }, clusters_set_backup },
-	{ { "list-backups", 0, 0, "" }, clusters_list_backups },
-	{ { "restore", 1, 1, "NAME" }, clusters_restore },
-	{ { "verify-backup", 1, 1, "BACKUP" }, clusters_verify_backup },
-	{ { "delete-backup", 1, 1, "BACKUP" }, clusters_delete_backup },
-	{ { "set-rebalancing-rules", 1, 1, "NAME" }, clusters_set_rebalancing_rules },
+static const struct cli_verb verbs[] = {
+	{ "create", 1, 1, "NAME", "create a cluster" },
+	{ "list", 0, 0, "", "list clusters" },
+	{ "describe", 1, 1, "NAME", "show a cluster's state, brokers and problems" },
+	{ "delete", 1, 1, "NAME", "delete a cluster and its data" },
+	{ "scale", 2, 2, "NAME BROKERS", "change the number of brokers" },
+	{ "set-type", 2, 2, "NAME TYPE", "change the brokers' instance type" },
+	{ "set-version", 2, 2, "NAME VERSION", "change the Kafka version that the cluster reports" },
+	{ "set-storage", 2, 2, "NAME GIB", "grow the brokers' volumes" },
+	{ "set-autoscaling", 2, 2, "NAME MAX_GIB|off", "let volumes grow automatically, up to a limit" },
+	{ "set-monitoring", 2, 2, "NAME on|off", "turn open monitoring with Prometheus on or off" },
+	{ "set-rebalancing", 2, 2, "NAME on|off", "turn automatic rebalancing on or off" },
+	{ "configure", 1, 2, "NAME [FILE]", "change the brokers' settings" },
+	{ "reboot", 2, 2, "NAME BROKER", "restart a broker" },
+	{ "upgrade", 1, 1, "NAME", "move a cluster to the control plane's release" },
+	{ "set-security", 1, 1, "NAME", "change encryption and authentication" },
+	{ "import-ca", 1, 1, "FILE", "import a CA for client certificates" },
+	{ "cancel", 1, 1, "NAME", "cancel a cluster's running operation" },
+	{ "attach", 1, 1, "NAME", "show an unmanaged Kafka cluster in the console" },
+	{ "detach", 1, 1, "NAME", "remove an attached cluster from the console" },
+	{ "list-attached", 0, 0, "", "list attached clusters" },
+	{ "set-tiered", 1, 1, "NAME", "turn tiered storage on" },
+	{ "set-registry", 2, 2, "NAME URL|none", "set the schema registry that a cluster uses" },
+	{ "set-backup", 2, 2, "NAME INTERVAL|off", "turn backups on or off" },
+	{ "list-backups", 0, 0, "", "list backups, including those of deleted clusters" },
+	{ "restore", 1, 1, "NAME", "create a cluster from a backup" },
+	{ "verify-backup", 1, 1, "BACKUP", "read a backup, and check that it is intact" },
+	{ "delete-backup", 1, 1, "BACKUP", "delete a backup" },
+	{ "set-rebalancing-rules", 1, 1, "NAME", "limit when and how fast replicas move" },
 };
 
-/* Its place in commands[]; -1: an error was printed. */
-static int find_command(const struct cli *c)
+static int run_clusters_command(const struct cli *c)
 {
-	enum { COMMANDS = sizeof commands / sizeof *commands };
-	struct cli_verb verbs[COMMANDS];
+	static int (*const run[])(const struct clusters_command *cmd) = {
+		create_cluster,
+		list_clusters,
+		describe_cluster,
+		delete_cluster,
+		clusters_scale,
+		clusters_set_type,
+		clusters_set_version,
+		clusters_set_storage,
+		clusters_set_auto_scaling,
+		clusters_set_monitoring,
+		clusters_set_rebalancing,
+		clusters_configure,
+		clusters_reboot,
+		clusters_upgrade,
+		clusters_set_security,
+		clusters_import_ca,
+		clusters_cancel,
+		clusters_attach,
+		clusters_detach,
+		clusters_list_attached,
+		clusters_set_tiered,
+		clusters_set_registry,
+		clusters_set_backup,
+		clusters_list_backups,
+		clusters_restore,
+		clusters_verify_backup,
+		clusters_delete_backup,
+		clusters_set_rebalancing_rules,
+	};
 
-	for (int i = 0; i < COMMANDS; i++)
-		verbs[i] = commands[i].verb;
-	return cli_verb(c, verbs, COMMANDS);
+	struct clusters_command cmd = { .cli = c, .name = c->n_args > 1 ? c->args[1] : "" };
+
+	int status = msk_client_init(&cmd.client, c);
+
+	return status == CLI_OK ? run[c->verb](&cmd) : status;
 }
 
-int cmd_clusters(int argc, char **argv)
-{
-	struct cli c;
-
-	if (!cli_parse(&c, "moldau clusters", "moldau clusters create|list|describe|delete|scale|set-type|set-version|"
-		       "set-storage|set-monitoring|set-rebalancing|configure|reboot|upgrade|cancel|set-security|"
-		       "set-autoscaling|set-tiered|set-registry|set-backup|list-backups|restore|delete-backup|"
-		       "verify-backup|set-rebalancing-rules|import-ca|attach|detach|list-attached "
-		       "[NAME] [VALUE] [OPTION]...\n\n"
-		       "  . data/aws.env\n  moldau clusters create demo --brokers 3\n  moldau clusters describe demo\n"
-		       "  moldau clusters scale demo 6\n  moldau clusters configure demo --set num.partitions=6\n"
-		       "  moldau clusters attach legacy --command-config client.properties",
-		       options, argc, argv))
-		return CLI_USAGE;
-	int verb = find_command(&c);
-
-	if (verb < 0)
-		return CLI_USAGE;
-	struct clusters_command cmd = { .cli = &c, .name = c.n_args > 1 ? c.args[1] : "" };
-
-	(void)cli_json(&c);		/* refuses a wrong --output before anything is changed */
-	int status = msk_client_init(&cmd.client, &c);
-
-	return status == CLI_OK ? commands[verb].run(&cmd) : status;
-}
+const struct cli_command cmd_clusters = {
+	.name = "clusters",
+	.summary = "manage the control plane's clusters",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.options = options,
+	.examples = "  . data/aws.env\n"
+		    "  moldau clusters create demo --brokers 3\n"
+		    "  moldau clusters describe demo\n"
+		    "  moldau clusters scale demo 6\n"
+		    "  moldau clusters configure demo --set num.partitions=6\n"
+		    "  moldau clusters attach legacy --command-config client.properties\n",
+	.run = run_clusters_command,
+};

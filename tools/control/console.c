@@ -3,6 +3,7 @@
 
 #include "console_server.h"
 #include "console/link.h"
+#include "tools/command.h"
 
 /* options: moldau-console.1 */
 static const struct cli_option options[] = {
@@ -36,31 +37,34 @@ int console_print_link(const struct cli *c, const struct msk_client *client, con
 	return CLI_OK;
 }
 
-int cmd_console(int argc, char **argv)
+static int run_console_command(const struct cli *c)
 {
 	struct msk_client client;
-	struct cli c;
 
-	if (!cli_parse(&c, "moldau console", "moldau console [OPTION]...\n\n"
-					     "  moldau console --profile shop\n"
-					     "  . data/aws.env && moldau console",
-		       options, argc, argv))
-		return CLI_USAGE;
-	if (c.n_args > 0) {
-		cli_error("moldau console takes no arguments", c.args[0], "See moldau console --help.");
+	if (c->n_args > 0) {
+		cli_error("moldau console takes no arguments", c->args[0], "See moldau console --help.");
 		return CLI_USAGE;
 	}
-	(void)cli_json(&c);		/* ends the program if the format is wrong */
-	bool serves = cli_has(&c, "profile") || cli_has(&c, "bootstrap") || cli_has(&c, "command-config");
+	bool serves = cli_has(c, "profile") || cli_has(c, "bootstrap") || cli_has(c, "command-config");
 
-	if (cli_has(&c, serves ? "endpoint-url" : "port")) {
+	if (cli_has(c, serves ? "endpoint-url" : "port")) {
 		cli_error("--port is for a console that this command serves, and --endpoint-url for a control plane's",
 			  NULL, "Give --profile NAME, with or without --port, to serve one.");
 		return CLI_USAGE;
 	}
 	if (serves)
-		return console_serve(&c);
-	int status = msk_client_init(&client, &c);
+		return console_serve(c);
+	int status = msk_client_init(&client, c);
 
-	return status == CLI_OK ? console_print_link(&c, &client, "/") : status;
+	return status == CLI_OK ? console_print_link(c, &client, "/") : status;
 }
+
+const struct cli_command cmd_console = {
+	.name = "console",
+	.summary = "serve a cluster's web console, or sign in to a running one",
+	.args = "",
+	.options = options,
+	.examples = "  moldau console --profile shop\n"
+		    "  . data/aws.env && moldau console\n",
+	.run = run_console_command,
+};

@@ -1,6 +1,7 @@
 /* roles.c - `moldau roles`: the control plane's roles, and the identity providers that they can trust. */
 #include "json/record.h"
 #include "iam_command.h"
+#include "tools/command.h"
 
 #define ROLES_PATH "/moldau/v1/roles"
 #define PROVIDERS_PATH "/moldau/v1/identity-providers"
@@ -88,31 +89,36 @@ static const struct cli_option options[] = {
 	IAM_COMMON,
 };
 
-int cmd_roles(int argc, char **argv)
+static const struct cli_verb verbs[] = {
+	{ "create", 1, 1, "NAME", "create a role" },
+	{ "list", 0, 0, "", "list roles" },
+	{ "set-policy", 1, 1, "NAME", "replace a role's IAM policy" },
+	{ "set-trust-policy", 1, 1, "NAME", "change who may assume a role" },
+	{ "delete", 1, 1, "NAME", "delete a role" },
+	{ "set-provider", 1, 1, "URL", "add or change an OpenID Connect provider" },
+	{ "list-providers", 0, 0, "", "list OpenID Connect providers" },
+	{ "delete-provider", 1, 1, "URL", "delete an OpenID Connect provider" },
+};
+
+static int run_roles_command(const struct cli *c)
 {
-	static const struct cli_verb verbs[] = {
-		{ "create", 1, 1, "NAME" }, { "list", 0, 0, "" }, { "set-policy", 1, 1, "NAME" },
-		{ "set-trust-policy", 1, 1, "NAME" }, { "delete", 1, 1, "NAME" }, { "set-provider", 1, 1, "URL" },
-		{ "list-providers", 0, 0, "" }, { "delete-provider", 1, 1, "URL" },
-	};
 	static int (*const run[])(const struct cli *c, const struct msk_client *client) = {
 		create_role, list_roles, set_policy, set_trust_policy, delete_role, set_provider, list_providers,
 		delete_provider,
 	};
 	struct msk_client client;
-	struct cli c;
 
-	if (!cli_parse(&c, "moldau roles",
-		       "moldau roles create|list|set-policy|set-trust-policy|delete|set-provider|list-providers|"
-		       "delete-provider [NAME|URL] [OPTION]...\n\n"
-		       "  moldau roles create billing --policy billing.json --trust-policy trust.json",
-		       options, argc, argv))
-		return CLI_USAGE;
-	int verb = cli_verb(&c, verbs, (int)(sizeof verbs / sizeof verbs[0]));
+	int status = msk_client_init(&client, c);
 
-	if (verb < 0)
-		return CLI_USAGE;
-	int status = msk_client_init(&client, &c);
-
-	return status == CLI_OK ? run[verb](&c, &client) : status;
+	return status == CLI_OK ? run[c->verb](c, &client) : status;
 }
+
+const struct cli_command cmd_roles = {
+	.name = "roles",
+	.summary = "manage IAM roles for temporary credentials",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.options = options,
+	.examples = "  moldau roles create billing --policy billing.json --trust-policy trust.json\n",
+	.run = run_roles_command,
+};

@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "os/disk/fs_os.h"
 #include "os/run_os.h"
+#include "tools/command.h"
 #include "tools/kclient.h"
 #include "tools/printable.h"
 #include "wire/health_gen.h"
@@ -240,27 +241,25 @@ static int write_bundle(struct bundle *b, const char *file, int archive)
 	return CLI_OK;
 }
 
-int cmd_debug(int argc, char **argv)
+static const struct cli_verb verbs[] = {
+	{ "bundle", 0, 0, "", "write the cluster's state, settings and logs to an archive" },
+};
+
+static int run_debug_command(const struct cli *c)
 {
-	static const struct cli_verb verbs[] = { { "bundle", 0, 0, "" } };
 	char name[64];
 	time_t now = time(NULL);
 	struct tm utc;
-	struct cli c;
 
-	if (!cli_parse(&c, "moldau debug", "moldau debug bundle [OPTION]...\n\n"
-		       "  moldau debug bundle --log data/control/clusters/demo/logs", options, argc, argv) ||
-	    cli_verb(&c, verbs, 1) < 0)
-		return CLI_USAGE;
 	strftime(name, sizeof name, TOP "-%Y%m%d-%H%M%S.tar.gz", gmtime_r(&now, &utc));
-	const char *file = cli_value(&c, "file", name);
+	const char *file = cli_value(c, "file", name);
 	int archive = open(file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 
 	if (archive < 0) {
 		cli_error("cannot create the archive", strerror(errno), "Name a new file with --file.");
 		return CLI_FAILED;
 	}
-	struct bundle b = { .cli = &c, .files = json_array(), .missing = json_array() };
+	struct bundle b = { .cli = c, .files = json_array(), .missing = json_array() };
 	int status = write_bundle(&b, file, archive);
 
 	close(archive);
@@ -270,3 +269,13 @@ int cmd_debug(int argc, char **argv)
 	json_decref(b.missing);
 	return status;
 }
+
+const struct cli_command cmd_debug = {
+	.name = "debug",
+	.summary = "collect diagnostics for a bug report",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.options = options,
+	.examples = "  moldau debug bundle --log data/control/clusters/demo/logs\n",
+	.run = run_debug_command,
+};

@@ -23,7 +23,7 @@
 #include "base/memory_budget.h"
 #include "base/minmax.h"
 #include "os/limit_os.h"
-#include "tools/cli.h"
+#include "tools/command.h"
 #include "dev_control.h"
 #include "dev_launcher.h"
 #include "dev_probe.h"
@@ -879,38 +879,29 @@ static const struct cli_option options[] = {
 	{ NULL, false, NULL, NULL },
 };
 
-int cmd_dev(int argc, char **argv)
+static int run_dev_command(const struct cli *c)
 {
 	static struct dev d;		/* the launcher lives until the process exits */
 	const struct dev_launcher_hooks hooks = {
 		.is_ready = is_ready, .on_ready = say_ready, .on_quorum_restart = on_quorum_restart, .user = &d,
 	};
-	struct cli c;
 	int status = CLI_FAILED;
 
-	if (!cli_parse(&c, "moldau dev",
-		       "moldau dev [--dir DIR] [--port P] [--workers W] [--set name=value]...\n"
-		       "                  [--brokers N] [--quorum N] [--no-broker] [--zookeeper-port P]\n"
-		       "                  [--control-port P [OPTION OF THE CONTROL PLANE]...]\n\n"
-		       "  moldau dev --brokers 3 --quorum 3\n"
-		       "  moldau dev --dir data --port 9092 --set metrics.listeners=127.0.0.1:9100",
-		       options, argc, argv))
-		return CLI_USAGE;
-	if (c.n_args > 0) {
-		cli_error("moldau dev takes no arguments", c.args[0], "See moldau dev --help.");
+	if (c->n_args > 0) {
+		cli_error("moldau dev takes no arguments", c->args[0], "See moldau dev --help.");
 		return CLI_USAGE;
 	}
-	if (!dev_properties_export(&c))
+	if (!dev_properties_export(c))
 		return CLI_USAGE;
 	const char *dir = d.variables.dir;
 
-	d.is_in_container = cli_has(&c, "container");
-	d.port = (int)cli_number(&c, "port", KAFKA_PORT, 1, 65535);
-	d.nodes = (int)cli_number(&c, "quorum", 1, 1, QUORUM_MAX);
-	d.brokers_given = cli_has(&c, "brokers");
-	d.brokers = cli_has(&c, "no-broker") ? 0 : (int)cli_number(&c, "brokers", 1, 1, BROKERS_MAX);
-	d.zookeeper_port = (int)cli_number(&c, "zookeeper-port", 0, 1, 65535 - QUORUM_MAX);
-	int control_status = dev_control_configure(&d.control, &c);
+	d.is_in_container = cli_has(c, "container");
+	d.port = (int)cli_number(c, "port", KAFKA_PORT, 1, 65535);
+	d.nodes = (int)cli_number(c, "quorum", 1, 1, QUORUM_MAX);
+	d.brokers_given = cli_has(c, "brokers");
+	d.brokers = cli_has(c, "no-broker") ? 0 : (int)cli_number(c, "brokers", 1, 1, BROKERS_MAX);
+	d.zookeeper_port = (int)cli_number(c, "zookeeper-port", 0, 1, 65535 - QUORUM_MAX);
+	int control_status = dev_control_configure(&d.control, c);
 
 	if (control_status != CLI_OK)
 		return control_status;
@@ -923,25 +914,25 @@ int cmd_dev(int argc, char **argv)
 		cli_error("--brokers and --no-broker contradict each other", NULL, "Give only one of them.");
 		return CLI_USAGE;
 	}
-	d.workers = (int)cli_number(&c, "workers", default_workers(d.brokers), 1, WORKERS_MAX);
-	if (!dev_variables_load(&d.variables, &c, d.brokers))
+	d.workers = (int)cli_number(c, "workers", default_workers(d.brokers), 1, WORKERS_MAX);
+	if (!dev_variables_load(&d.variables, c, d.brokers))
 		return CLI_USAGE;
 	if (d.variables.cluster.is_shared && !d.variables.kafka.membership.has_broker)
 		d.brokers = 0;
-	if (!check_settings(&c, &d))
+	if (!check_settings(c, &d))
 		return CLI_USAGE;
-	int registry_status = choose_registry(&d, &c);
+	int registry_status = choose_registry(&d, c);
 
 	if (registry_status != CLI_OK)
 		return registry_status;
-	d.metrics_port = d.control.port ? choose_metrics_port(&c) : 0;
+	d.metrics_port = d.control.port ? choose_metrics_port(c) : 0;
 	/* No folder is made for a port that is in use; of one that is there prepare_dir() tells who has it. */
 	if ((access(dir, F_OK) != 0 && !ports_free(&d)) || !prepare_dir(&d, dir))
 		return CLI_FAILED;
 	const struct dev_brokers brokers = { d.brokers, d.port, d.metrics_port, d.registry.url };
 
 	d.launcher = dev_launcher_new(&hooks);
-	if (ports_free(&d) && choose_quorum_ports(&d, &c) && add_quorum(&d) && add_brokers(&d, &c) &&
+	if (ports_free(&d) && choose_quorum_ports(&d, c) && add_quorum(&d) && add_brokers(&d, c) &&
 	    (d.control.port == 0 || dev_control_add(&d.control, d.launcher, d.dir,
 						    &brokers))) {
 		write_quorum_restarts(&d);
@@ -951,3 +942,13 @@ int cmd_dev(int argc, char **argv)
 	remove_run_dirs(&d);
 	return d.variables.cluster.has_lost_claim ? CLI_USAGE : status;
 }
+
+const struct cli_command cmd_dev = {
+	.name = "dev",
+	.summary = "run a local cluster (quorum and brokers) in the foreground",
+	.args = "",
+	.options = options,
+	.examples = "  moldau dev --brokers 3 --quorum 3\n"
+		    "  moldau dev --dir data --port 9092 --set metrics.listeners=127.0.0.1:9100\n",
+	.run = run_dev_command,
+};

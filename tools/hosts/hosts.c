@@ -1,5 +1,6 @@
 /* hosts.c - `moldau hosts`: sets up a secured cluster on separate hosts, and maintains it. man/moldau-hosts.1 */
 #include "remote.h"
+#include "tools/command.h"
 #include "verbs.h"
 
 /* options: moldau-hosts.1 */
@@ -46,29 +47,30 @@ static const struct cli_option options[] = {
 	{ NULL, false, NULL, NULL },
 };
 
-int cmd_hosts(int argc, char **argv)
+static const struct cli_verb verbs[] = {
+	{ "init", 2, 63, "DIR HOST HOST HOST...", "create a cluster directory, with certificates and settings" },
+	{ "apply", 1, 1, "DIR", "install the directory's configuration on the hosts, one at a time" },
+	{ "check", 1, 1, "DIR", "check that the hosts are ready for the cluster" },
+	{ "install", 1, 1, "ARCHIVE|-", "on a host: install its archive" },
+	{ "status", 1, 1, "DIR", "show the hosts, and when their certificates expire" },
+	{ "add", 2, 2, "DIR HOST", "add a host" },
+	{ "replace", 2, 3, "DIR HOST [NEW-HOST]", "replace a lost host" },
+	{ "remove", 2, 2, "DIR HOST", "remove a host" },
+	{ "renew", 1, 1, "DIR", "renew the certificates" },
+	{ "update", 1, 1, "DIR", "change the settings in the cluster directory" },
+	{ "restart", 0, 0, "", "on a host: restart its daemons safely" },
+	{ "pull", 1, 63, "DIR [HOST...]", "update the cluster directory from the hosts" },
+	{ "reset-admin", 1, 1, "DIR", "give the admin user a new password" },
+	{ "rotate", 1, 1, "DIR", "replace the CA and the cluster's secrets" },
+	{ "export", 0, 0, "", "on a host: print its installed configuration, for pull" },
+	{ "commit", 0, 0, "", "on a host: keep a provisional installation" },
+	{ "rollback", 0, 0, "", "on a host: undo a provisional installation" },
+	{ "stop", 0, 1, "[broker]", "on a host: stop its daemons for maintenance" },
+	{ "start", 0, 0, "", "on a host: start its daemons" },
+};
+
+static int run_hosts_command(const struct cli *c)
 {
-	static const struct cli_verb verbs[] = {
-		{ "init", 2, 63, "DIR HOST HOST HOST..." },
-		{ "apply", 1, 1, "DIR" },
-		{ "check", 1, 1, "DIR" },
-		{ "install", 1, 1, "ARCHIVE|-" },
-		{ "status", 1, 1, "DIR" },
-		{ "add", 2, 2, "DIR HOST" },
-		{ "replace", 2, 3, "DIR HOST [NEW-HOST]" },
-		{ "remove", 2, 2, "DIR HOST" },
-		{ "renew", 1, 1, "DIR" },
-		{ "update", 1, 1, "DIR" },
-		{ "restart", 0, 0, "" },
-		{ "pull", 1, 63, "DIR [HOST...]" },
-		{ "reset-admin", 1, 1, "DIR" },
-		{ "rotate", 1, 1, "DIR" },
-		{ "export", 0, 0, "" },
-		{ "commit", 0, 0, "" },
-		{ "rollback", 0, 0, "" },
-		{ "stop", 0, 1, "[broker]" },
-		{ "start", 0, 0, "" },
-	};
 	static int (*const run[])(const struct cli *c) = {
 		hosts_init,
 		hosts_apply,
@@ -90,26 +92,24 @@ int cmd_hosts(int argc, char **argv)
 		hosts_stop,
 		hosts_start,
 	};
-	struct cli c;
 
-	if (!cli_parse(
-		    &c, "moldau hosts",
-		    "moldau hosts init|apply|check|status|add|replace|remove|renew|update|pull|reset-admin|rotate|"
-		    "install|restart|stop|start|commit|rollback|export [ARGUMENT]... [OPTION]...\n\n"
-		    "  moldau hosts init shop 10.0.0.1 10.0.0.2 10.0.0.3\n"
-		    "  moldau hosts apply shop\n"
-		    "  moldau hosts apply shop --set log.retention.hours=720",
-		    options, argc, argv))
-		return CLI_USAGE;
-	int verb = cli_verb(&c, verbs, sizeof verbs / sizeof *verbs);
-
-	if (verb < 0)
-		return CLI_USAGE;
-	if (cli_has(&c, "ssh"))
-		remote_check_option(&c);
-	int status = run[verb](&c);
+	if (cli_has(c, "ssh"))
+		remote_check_option(c);
+	int status = run[c->verb](c);
 
 	if (status == CLI_OK)
-		remote_remember_option(&c);
+		remote_remember_option(c);
 	return status;
 }
+
+const struct cli_command cmd_hosts = {
+	.name = "hosts",
+	.summary = "set up and maintain a secured cluster on separate hosts",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.options = options,
+	.examples = "  moldau hosts init shop 10.0.0.1 10.0.0.2 10.0.0.3\n"
+		    "  moldau hosts apply shop\n"
+		    "  moldau hosts apply shop --set log.retention.hours=720\n",
+	.run = run_hosts_command,
+};

@@ -6,7 +6,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
-#include "tools/cli.h"
+#include "tools/command.h"
 #include "log_repair.h"
 #include "wire/batch.h"
 #include "wire/codec.h"
@@ -191,29 +191,34 @@ static int dump_file(struct dump *d, const char *path)
 	return CLI_FAILED;
 }
 
-int cmd_log(int argc, char **argv)
+static const struct cli_verb verbs[] = {
+	{ "dump", 1, 63, "FILE...", "print the batches and records in segment files" },
+	{ "repair", 1, 1, "DIRECTORY", "repair a stopped broker's damaged partition" },
+};
+
+static int run_log_command(const struct cli *c)
 {
-	static const struct cli_verb verbs[] = { { "dump", 1, 63, "FILE..." }, { "repair", 1, 1, "DIRECTORY" } };
-	struct cli c;
 	int st = CLI_OK;
 
-	if (!cli_parse(&c, "moldau log", "moldau log dump [OPTION]... FILE...\n"
-		       "       moldau log repair [OPTION]... DIRECTORY\n\n"
-		       "  moldau log dump --records data/broker/hello-0/*.log\n"
-		       "  moldau log repair data/broker/hello-0", options, argc, argv))
-		return CLI_USAGE;
-	int verb = cli_verb(&c, verbs, 2);
-
-	if (verb < 0)
-		return CLI_USAGE;
-	if (verb == 1)
-		return log_repair_command(&c, c.args[1]);
-	struct dump d = { .c = &c, .port = codec_new(&CODEC_LIMITS) };
+	if (c->verb == 1)
+		return log_repair_command(c, c->args[1]);
+	struct dump d = { .c = c, .port = codec_new(&CODEC_LIMITS) };
 	buf_init(&d.plain, BATCH_PLAIN_MAX);
-	for (int i = 1; i < c.n_args; i++)
-		if (dump_file(&d, c.args[i]) != CLI_OK)
+	for (int i = 1; i < c->n_args; i++)
+		if (dump_file(&d, c->args[i]) != CLI_OK)
 			st = CLI_FAILED;
 	codec_free(d.port);
 	buf_release(&d.plain);
 	return d.bad > 0 ? CLI_FAILED : st;
 }
+
+const struct cli_command cmd_log = {
+	.name = "log",
+	.summary = "inspect and repair a partition's files",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.options = options,
+	.examples = "  moldau log dump --records data/broker/hello-0/*.log\n"
+		    "  moldau log repair data/broker/hello-0\n",
+	.run = run_log_command,
+};

@@ -8,6 +8,7 @@
 #include "base/strings.h"
 #include "broker/mirror_status.h"
 #include "tools/admin/admin_command.h"
+#include "tools/command.h"
 #include "wire/kafka_error.h"
 
 #define WORK_MS 30000		/* for the brokers to watch or compare the source */
@@ -36,13 +37,6 @@ static const struct cli_option options[] = {
 	{ "topics-file", true, "FILE", "check, promote, verify: more topics or patterns, one on each line" },
 	{ "to", true, "DIRECTORY", "set-aside: where the records are saved" },
 	CLI_COMMON
-};
-
-static const struct cli_verb verbs[] = {
-	{ "create", 1, 1, "NAME --source-config FILE" }, { "list", 0, 0, "" }, { "describe", 1, 1, "NAME" },
-	{ "alter", 1, 1, "NAME" }, { "promote", 1, 62, "NAME [TOPIC]..." }, { "delete", 1, 1, "NAME" },
-	{ "check", 1, 62, "NAME [TOPIC]..." }, { "cancel", 1, 1, "NAME" }, { "verify", 1, 62, "NAME [TOPIC]..." },
-	{ "pause", 1, 1, "NAME" }, { "resume", 1, 1, "NAME" }, { "set-aside", 1, 1, "NAME --to DIRECTORY" },
 };
 
 /* ---- calls ---- */
@@ -269,46 +263,62 @@ static int pause_or_resume(struct kc *k, const struct cli *c)
 	return status;
 }
 
-int cmd_mirror(int argc, char **argv)
+static const struct cli_verb verbs[] = {
+	{ "create", 1, 1, "NAME --source-config FILE", "start mirroring another cluster" },
+	{ "list", 0, 0, "", "list mirrors" },
+	{ "describe", 1, 1, "NAME", "show a mirror's topics, lag and problems" },
+	{ "alter", 1, 1, "NAME", "change a mirror's settings" },
+	{ "promote", 1, 62, "NAME [TOPIC]...", "stop mirroring topics, and make them writable" },
+	{ "delete", 1, 1, "NAME", "delete a mirror" },
+	{ "check", 1, 62, "NAME [TOPIC]...", "check whether topics are ready for promotion" },
+	{ "cancel", 1, 1, "NAME", "cancel a promotion" },
+	{ "verify", 1, 62, "NAME [TOPIC]...", "compare mirrored records with the source" },
+	{ "pause", 1, 1, "NAME", "pause mirroring" },
+	{ "resume", 1, 1, "NAME", "continue mirroring" },
+	{ "set-aside", 1, 1, "NAME --to DIRECTORY",
+	  "save the records that the source does not have, and remove them here" },
+};
+
+static int run_mirror_command(const struct cli *c)
 {
 	static int (*const run[])(struct kc *, const struct cli *) = {
 		create_mirror, list_mirrors, mirror_describe, alter_mirror, mirror_promote, mirror_delete, mirror_check,
 		mirror_cancel, mirror_verify, pause_or_resume, pause_or_resume, mirror_set_aside,
 	};
-	static const char synopsis[] =
-		"moldau mirror create|list|describe|alter|check|promote|cancel|verify|pause|resume|set-aside|delete "
-		"[NAME] [OPTION]...\n\n"
-		"  moldau mirror create old --source-config source.properties --dry-run\n"
-		"  moldau mirror create old --source-config source.properties --topics 'orders.*' --throttle 50M\n"
-		"  moldau mirror describe old\n"
-		"  moldau mirror check old\n"
-		"  moldau mirror promote old";
-	struct cli c;
 
-	if (!cli_parse(&c, "moldau mirror", synopsis, options, argc, argv))
-		return CLI_USAGE;
-	int verb = cli_verb(&c, verbs, sizeof verbs / sizeof verbs[0]);
-
-	if (verb < 0)
-		return CLI_USAGE;
-	if (run[verb] == create_mirror && !cli_has(&c, "source-config"))
+	if (run[c->verb] == create_mirror && !cli_has(c, "source-config"))
 		return admin_command_usage("moldau mirror create needs --source-config FILE",
 					   "It has Kafka's client properties, with bootstrap.servers.");
-	if (run[verb] == mirror_set_aside && !cli_has(&c, "to"))
+	if (run[c->verb] == mirror_set_aside && !cli_has(c, "to"))
 		return admin_command_usage("moldau mirror set-aside needs --to DIRECTORY", NULL);
-	struct kc *k = kc_open_with_own_id(&c);
+	struct kc *k = kc_open_with_own_id(c);
 
 	if (!k)
 		return CLI_UNREACHABLE;
 	int status = CLI_FAILED;
 
-	if (run[verb] == mirror_check || run[verb] == mirror_promote || run[verb] == mirror_verify)
+	if (run[c->verb] == mirror_check || run[c->verb] == mirror_promote || run[c->verb] == mirror_verify)
 		kc_allow_for_work(k, WORK_MS);
 	if (kc_version(k, KAFKA_DESCRIBE_MIRRORS, 0) < 0)
 		cli_error("this cluster has no mirrors", "It is Apache Kafka, or another product.",
 			  "--bootstrap names the target; the source is in --source-config.");
 	else
-		status = run[verb](k, &c);
+		status = run[c->verb](k, c);
 	kc_close(k);
 	return status;
 }
+
+const struct cli_command cmd_mirror = {
+	.name = "mirror",
+	.summary = "replicate another cluster with the same offsets, and fail over from it",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.options = options,
+	.examples =
+		"  moldau mirror create old --source-config source.properties --dry-run\n"
+		"  moldau mirror create old --source-config source.properties --topics 'orders.*' --throttle 50M\n"
+		"  moldau mirror describe old\n"
+		"  moldau mirror check old\n"
+		"  moldau mirror promote old\n",
+	.run = run_mirror_command,
+};

@@ -7,6 +7,7 @@
 #include "profile_file.h"
 #include "schema/registry.h"
 #include "tools/admin/admin_command.h"
+#include "tools/command.h"
 
 /* options: moldau-profile.1 */
 static const struct cli_option options[] = {
@@ -240,26 +241,36 @@ static int delete_profile(const struct cli *c, json_t *file)
 	return save(c, file, "deleted");
 }
 
-int cmd_profile(int argc, char **argv)
+static const struct cli_verb verbs[] = {
+	{ "create", 1, 1, "NAME", "create a profile" },
+	{ "set", 1, 1, "NAME", "change a profile" },
+	{ "use", 0, 1, "NAME|--none", "choose the default profile" },
+	{ "list", 0, 0, "", "list profiles" },
+	{ "describe", 0, 1, "[NAME]", "show a profile" },
+	{ "delete", 1, 1, "NAME", "delete a profile" },
+};
+
+static int run_profile_command(const struct cli *c)
 {
-	static const struct cli_verb verbs[] = {
-		{ "create", 1, 1, "NAME" }, { "set", 1, 1, "NAME" }, { "use", 0, 1, "NAME|--none" },
-		{ "list", 0, 0, "" }, { "describe", 0, 1, "[NAME]" }, { "delete", 1, 1, "NAME" },
-	};
 	static int (*const run[])(const struct cli *c, json_t *file) = {
 		create_profile, change_profile, use_profile, list_profiles, describe_profile, delete_profile,
 	};
-	struct cli c;
 
-	if (!cli_parse(&c, "moldau profile", "moldau profile create|set|use|list|describe|delete [NAME] [OPTION]...\n\n"
-		       "  moldau profile create shop --cluster shop --registry http://localhost:8081 --use\n"
-		       "  moldau profile create legacy --command-config client.properties\n"
-		       "  moldau topics list --profile legacy", options, argc, argv))
-		return CLI_USAGE;
-	int verb = cli_verb(&c, verbs, sizeof verbs / sizeof *verbs);
-	json_t *file = verb >= 0 ? profile_file_read() : NULL;
-	int status = file ? run[verb](&c, file) : CLI_USAGE;
+	json_t *file = profile_file_read();
+	int status = file ? run[c->verb](c, file) : CLI_USAGE;
 
 	json_decref(file);
 	return status;
 }
+
+const struct cli_command cmd_profile = {
+	.name = "profile",
+	.summary = "save a cluster's address and credentials under a name",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.options = options,
+	.examples = "  moldau profile create shop --cluster shop --registry http://localhost:8081 --use\n"
+		    "  moldau profile create legacy --command-config client.properties\n"
+		    "  moldau topics list --profile legacy\n",
+	.run = run_profile_command,
+};

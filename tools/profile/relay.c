@@ -5,7 +5,7 @@
 #include "base/conf.h"
 #include "os/net/probe_os.h"
 #include "os/net/proxy_os.h"
-#include "tools/cli.h"
+#include "tools/command.h"
 
 /* options: moldau-relay.1 */
 static const struct cli_option options[] = {
@@ -13,17 +13,11 @@ static const struct cli_option options[] = {
 	{ NULL, false, NULL, NULL },
 };
 
-int cmd_relay(int argc, char **argv)
+static int run_relay_command(const struct cli *c)
 {
 	char host[256];
-	struct cli c;
 
-	if (!cli_parse(&c, "moldau relay",
-		       "moldau relay HOST:PORT\n\n"
-		       "  export MOLDAU_PROXY_COMMAND='kubectl exec -i deployment/moldau-control -- moldau relay'",
-		       options, argc, argv))
-		return CLI_USAGE;
-	struct address_parts parts = address_split(str_of(c.n_args == 1 ? c.args[0] : ""));
+	struct address_parts parts = address_split(str_of(c->n_args == 1 ? c->args[0] : ""));
 	int host_len = snprintf(host, sizeof host, "%.*s", (int)parts.host.len, parts.host.p);
 
 	if (host_len == 0 || host_len >= (int)sizeof host || parts.port_number < 1) {
@@ -33,7 +27,7 @@ int cmd_relay(int argc, char **argv)
 	int fd = probe_os_connect(host, parts.port.p);
 
 	if (fd < 0) {
-		cli_error("the relay cannot connect", c.args[0], NULL);
+		cli_error("the relay cannot connect", c->args[0], NULL);
 		return CLI_UNREACHABLE;
 	}
 	if (proxy_os_relay(fd) == OK)
@@ -41,3 +35,12 @@ int cmd_relay(int argc, char **argv)
 	cli_error("the relay cannot start a thread", NULL, NULL);
 	return CLI_FAILED;
 }
+
+const struct cli_command cmd_relay = {
+	.name = "relay",
+	.summary = "connect standard input and output to a broker, for use as a proxy command",
+	.args = "HOST:PORT",
+	.options = options,
+	.examples = "  export MOLDAU_PROXY_COMMAND='kubectl exec -i deployment/moldau-control -- moldau relay'\n",
+	.run = run_relay_command,
+};

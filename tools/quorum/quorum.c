@@ -6,6 +6,7 @@
 #include "quorum.h"
 #include "base/strings.h"
 #include "tools/client_config.h"
+#include "tools/command.h"
 #include "tools/local_broker.h"
 #include "tools/profile/profile_file.h"
 
@@ -454,34 +455,40 @@ int quorum_open(struct quorum *q, const struct cli *c)
 	return quorum_tls(q, profile);
 }
 
-int cmd_quorum(int argc, char **argv)
+static const struct cli_verb verbs[] = {
+	{ "status", 0, 0, "", "show the members, their roles and their lag" },
+	{ "add", 2, 2, "ID HOST:PORT", "add a member" },
+	{ "remove", 1, 1, "ID", "remove a member" },
+	{ "transfer", 0, 1, "[ID]", "transfer leadership to another member" },
+	{ "snapshot", 0, 0, "", "make the members write a snapshot" },
+	{ "ls", 1, 1, "PATH", "list a znode's children" },
+	{ "get", 1, 1, "PATH", "print a znode's data" },
+	{ "set", 2, 2, "PATH VALUE", "create or change a znode" },
+	{ "delete", 1, 1, "PATH", "delete a znode" },
+	{ "watch", 1, 1, "PATH", "print a znode's changes as they happen" },
+	{ "certs", 3, 63, "DIR node|client|reader NAME [HOST...]", "create a certificate for a quorum node or client" },
+};
+
+static int run_quorum_command(const struct cli *c)
 {
-	static const struct cli_verb verbs[] = {
-		{ "status", 0, 0, "" },
-		{ "add", 2, 2, "ID HOST:PORT" }, { "remove", 1, 1, "ID" }, { "transfer", 0, 1, "[ID]" },
-		{ "snapshot", 0, 0, "" },
-		{ "ls", 1, 1, "PATH" }, { "get", 1, 1, "PATH" }, { "set", 2, 2, "PATH VALUE" },
-		{ "delete", 1, 1, "PATH" }, { "watch", 1, 1, "PATH" },
-		{ "certs", 3, 63, "DIR node|client|reader NAME [HOST...]" },
-	};
 	static int (*const run[])(struct quorum *q) = { quorum_status, quorum_change, quorum_change, quorum_change,
 		quorum_change, tree_command, tree_command, tree_command, tree_command, tree_command };
-	static struct cli c;
 	static struct quorum q;	/* its loop and network last as long as the process */
 
-	if (!cli_parse(&c, "moldau quorum",
-		       "moldau quorum status|add|remove|transfer|snapshot|ls|get|set|delete|watch|certs "
-		       "[ARGUMENT]... [OPTION]...\n\n"
-		       "  moldau quorum status --quorum 10.0.0.1:9093,10.0.0.2:9093,10.0.0.3:9093\n"
-		       "  moldau quorum ls /topics", options, argc, argv))
-		return CLI_USAGE;
-	int verb = cli_verb(&c, verbs, sizeof verbs / sizeof verbs[0]);
+	if (strcmp(c->args[0], "certs") == 0)
+		return quorum_certs(c);
+	int st = quorum_open(&q, c);
 
-	if (verb < 0)
-		return CLI_USAGE;
-	if (strcmp(c.args[0], "certs") == 0)
-		return quorum_certs(&c);
-	int st = quorum_open(&q, &c);
-
-	return st == CLI_OK ? run[verb](&q) : st;
+	return st == CLI_OK ? run[c->verb](&q) : st;
 }
+
+const struct cli_command cmd_quorum = {
+	.name = "quorum",
+	.summary = "manage the metadata quorum's members and znodes",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.options = options,
+	.examples = "  moldau quorum status --quorum 10.0.0.1:9093,10.0.0.2:9093,10.0.0.3:9093\n"
+		    "  moldau quorum ls /topics\n",
+	.run = run_quorum_command,
+};

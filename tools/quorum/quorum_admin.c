@@ -413,7 +413,7 @@ int quorum_change(struct quorum *q)
 	char *end = NULL;
 	long id = -1;
 
-	while (strcmp(changes[k].name, c->args[0]) != 0)	/* cmd_quorum() knows it is one of them */
+	while (strcmp(changes[k].name, c->args[0]) != 0)	/* command_choose_verb() knows it is one of them */
 		k++;
 	if (c->n_args > 1) {
 		id = strtol(c->args[1], &end, 10);

@@ -12,6 +12,7 @@
 #include "last_records.h"
 #include "member.h"
 #include "os/clock_os.h"
+#include "tools/command.h"
 #include "tools/topic_selection.h"
 #include "wire/kafka_error.h"
 
@@ -633,28 +634,20 @@ static int connect_and_run(struct consumer *s, bool only_committed)
 	return st;
 }
 
-int cmd_consume(int argc, char **argv)
+static int run_consume_command(const struct cli *c)
 {
 	bool only_committed;
-	struct cli c;
 
-	if (!cli_parse(&c, "moldau consume", "moldau consume TOPIC... [OPTION]...\n\n"
-		       "  moldau consume orders --last 10 --show all\n"
-		       "  moldau consume orders --from 15m --match-header trace=77 --isolation committed\n"
-		       "  moldau consume orders --last 10 --filter 'value.items[*].sku == \"A-1\"'\n"
-		       "  moldau consume orders --group billing --from-beginning\n"
-		       "  moldau consume orders -p 0 -o 100 -n 1 -f '%o %k %s\\n'", options, argc, argv))
-		return CLI_USAGE;
-	cli_require_single(&c, "partition");
-	cli_require_single(&c, "group");
+	cli_require_single(c, "partition");
+	cli_require_single(c, "group");
 	struct consumer *s = mem_alloc(sizeof *s);
 	int st = CLI_USAGE;
 
-	s->c = &c;
-	s->group = cli_value(&c, "group", NULL);
-	s->left = cli_number(&c, "count", -1, 1, INT64_MAX);
-	if (read_range(&c, &s->range) && read_topics(s) && read_isolation(&c, &only_committed) &&
-	    (s->printer = printer_new(&c)) != NULL) {
+	s->c = c;
+	s->group = cli_value(c, "group", NULL);
+	s->left = cli_number(c, "count", -1, 1, INT64_MAX);
+	if (read_range(c, &s->range) && read_topics(s) && read_isolation(c, &only_committed) &&
+	    (s->printer = printer_new(c)) != NULL) {
 		st = connect_and_run(s, only_committed);
 		int printed = printer_finish(s->printer);
 
@@ -667,3 +660,16 @@ int cmd_consume(int argc, char **argv)
 	mem_free(s);
 	return st;
 }
+
+const struct cli_command cmd_consume = {
+	.name = "consume",
+	.summary = "print the records of topics",
+	.args = "TOPIC...",
+	.options = options,
+	.examples = "  moldau consume orders --last 10 --show all\n"
+		    "  moldau consume orders --from 15m --match-header trace=77 --isolation committed\n"
+		    "  moldau consume orders --last 10 --filter 'value.items[*].sku == \"A-1\"'\n"
+		    "  moldau consume orders --group billing --from-beginning\n"
+		    "  moldau consume orders -p 0 -o 100 -n 1 -f '%o %k %s\\n'\n",
+	.run = run_consume_command,
+};

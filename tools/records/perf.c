@@ -9,6 +9,7 @@
 #include "base/vector.h"
 #include "tools/admin/admin_command.h"
 #include "os/clock_os.h"
+#include "tools/command.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
@@ -290,28 +291,33 @@ static void raise_descriptor_limit(void)
 		(void)setrlimit(RLIMIT_NOFILE, &(struct rlimit){ files.rlim_max, files.rlim_max });
 }
 
-int cmd_perf(int argc, char **argv)
+static int run_perf_command(const struct cli *c)
 {
-	struct cli c;
-	struct perf p = { .c = &c };
+	struct perf p = { .c = c };
 
-	if (!cli_parse(&c, "moldau perf", "moldau perf [TOPIC] [OPTION]...\n\n"
-		       "  moldau perf --rate 10000 --partitions 100\n"
-		       "  moldau perf --record-size 1000 --config durability=replicated", options, argc, argv))
-		return CLI_USAGE;
 	int status = read_options(&p);
 
 	if (status != CLI_OK)
 		return status;
 	raise_descriptor_limit();
-	p.admin.k = kc_open(&c);
+	p.admin.k = kc_open(c);
 	if (!p.admin.k)
 		return CLI_UNREACHABLE;
 	catch_interrupts();
-	status = c.n_args == 1 ? measure(&p) : measure_temporary_topic(&p);
+	status = c->n_args == 1 ? measure(&p) : measure_temporary_topic(&p);
 	for (int32_t i = 0; i < p.lanes_n; i++)
 		perf_lane_release(&p.lanes[i]);
 	mem_free(p.lanes);
 	kc_close(p.admin.k);
 	return status;
 }
+
+const struct cli_command cmd_perf = {
+	.name = "perf",
+	.summary = "measure throughput and end-to-end latency",
+	.args = "[TOPIC]",
+	.options = options,
+	.examples = "  moldau perf --rate 10000 --partitions 100\n"
+		    "  moldau perf --record-size 1000 --config durability=replicated\n",
+	.run = run_perf_command,
+};

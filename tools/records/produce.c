@@ -12,6 +12,7 @@
 #include "base/text_file.h"
 #include "os/clock_os.h"
 #include "sender.h"
+#include "tools/command.h"
 #include "tools/route.h"
 #include "wire/batch.h"
 #include "wire/codec.h"
@@ -399,37 +400,28 @@ static int run(struct producer *p)
 	return st;
 }
 
-int cmd_produce(int argc, char **argv)
+static int run_produce_command(const struct cli *c)
 {
-	struct cli c;
-
-	if (!cli_parse(&c, "moldau produce", "moldau produce TOPIC [OPTION]...\n\n"
-		       "  echo \"user-1:hello\" | moldau produce orders --key-separator :\n"
-		       "  seq 1000 | moldau produce numbers --compression zstd\n"
-		       "  echo '{\"id\": 7}' | moldau produce orders --value-schema orders-value -H source=test\n"
-		       "  moldau consume orders -o beginning -e --output json | moldau produce copy --input json",
-		       options, argc, argv))
-		return CLI_USAGE;
-	const char *acks = cli_value(&c, "acks", "all"), *codec = cli_value(&c, "compression", "none");
+	const char *acks = cli_value(c, "acks", "all"), *codec = cli_value(c, "compression", "none");
 	int id = strcmp(codec, "none") == 0 ? 0 : codec_by_name(str_of(codec));
-	bool has_topic = c.n_args + cli_has(&c, "topic") == 1 && !cli_values(&c, "topic", 1);
+	bool has_topic = c->n_args + cli_has(c, "topic") == 1 && !cli_values(c, "topic", 1);
 	if (!has_topic || id < 0 || (strcmp(acks, "all") != 0 && strcmp(acks, "1") != 0 && strcmp(acks, "0") != 0)) {
 		cli_error(!has_topic ? "name one topic" : id < 0 ?
 			  "--compression is none, gzip, snappy, lz4 or zstd" : "--acks is all, 1 or 0",
 			  !has_topic ? "moldau produce TOPIC [OPTION]..." : id < 0 ? codec : acks, NULL);
 		return CLI_USAGE;
 	}
-	cli_require_single(&c, "partition");
+	cli_require_single(c, "partition");
 	struct producer *p = mem_alloc(sizeof *p);
-	p->c = &c;
-	p->sender.topic = cli_value(&c, "topic", c.args[0]);
-	p->repartitions = cli_has(&c, "repartition");
+	p->c = c;
+	p->sender.topic = cli_value(c, "topic", c->args[0]);
+	p->repartitions = cli_has(c, "repartition");
 	p->sender.acks = (int16_t)(strcmp(acks, "all") == 0 ? -1 : acks[0] - '0');
 	p->sender.codec = (unsigned)id;
-	p->batch_max = cli_number(&c, "batch", 1000, 1, 1000000);
-	bool is_valid = record_input_init(&p->input, &c);
+	p->batch_max = cli_number(c, "batch", 1000, 1, 1000000);
+	bool is_valid = record_input_init(&p->input, c);
 	p->takes_large_records = p->input.is_json;
-	p->k = is_valid ? kc_open(&c) : NULL;
+	p->k = is_valid ? kc_open(c) : NULL;
 	int st = p->k ? run(p) : is_valid ? CLI_UNREACHABLE : CLI_USAGE;
 	record_input_release(&p->input);
 	if (p->k)
@@ -438,3 +430,15 @@ int cmd_produce(int argc, char **argv)
 	raise_interrupt(st);
 	return st;
 }
+
+const struct cli_command cmd_produce = {
+	.name = "produce",
+	.summary = "send lines from standard input to a topic",
+	.args = "TOPIC",
+	.options = options,
+	.examples = "  echo \"user-1:hello\" | moldau produce orders --key-separator :\n"
+		    "  seq 1000 | moldau produce numbers --compression zstd\n"
+		    "  echo '{\"id\": 7}' | moldau produce orders --value-schema orders-value -H source=test\n"
+		    "  moldau consume orders -o beginning -e --output json | moldau produce copy --input json\n",
+	.run = run_produce_command,
+};

@@ -9,6 +9,7 @@
 #include "registry_client.h"
 #include "schema/schema_file.h"
 #include "tools/admin/admin_command.h"
+#include "tools/command.h"
 
 #define LEVELS "BACKWARD, BACKWARD_TRANSITIVE, FORWARD, FORWARD_TRANSITIVE, FULL, FULL_TRANSITIVE or NONE"
 #define INHERIT "default"
@@ -392,16 +393,17 @@ static int check_usage(const struct cli *c)
 	return CLI_OK;
 }
 
-int cmd_schemas(int argc, char **argv)
+static const struct cli_verb verbs[] = {
+	{ "list", 0, 1, "[SUBJECT]", "list subjects, or a subject's versions" },
+	{ "show", 0, 1, "SUBJECT", "print a schema" },
+	{ "register", 2, 2, "SUBJECT FILE", "register a schema as a new version" },
+	{ "check", 2, 2, "SUBJECT FILE", "check whether a schema is compatible, without registering it" },
+	{ "compatibility", 0, 1, "[SUBJECT]", "show or set the compatibility level" },
+	{ "delete", 1, 1, "SUBJECT", "delete a subject or one version" },
+};
+
+static int run_schemas_command(const struct cli *c)
 {
-	static const struct cli_verb verbs[] = {
-		{ "list", 0, 1, "[SUBJECT]" },
-		{ "show", 0, 1, "SUBJECT" },
-		{ "register", 2, 2, "SUBJECT FILE" },
-		{ "check", 2, 2, "SUBJECT FILE" },
-		{ "compatibility", 0, 1, "[SUBJECT]" },
-		{ "delete", 1, 1, "SUBJECT" },
-	};
 	static int (*const run[])(struct command *) = {
 		run_list,
 		run_show,
@@ -410,27 +412,31 @@ int cmd_schemas(int argc, char **argv)
 		run_compatibility,
 		run_delete,
 	};
-	struct command command = { 0 };
+	struct command command = { .cli = *c };
 	struct kc *k = NULL;
 
-	if (!cli_parse(&command.cli, "moldau schemas",
-		       "moldau schemas list|show|register|check|compatibility|delete [SUBJECT] [FILE] [OPTION]...\n\n"
-		       "  moldau schemas register orders-value order.avsc\n"
-		       "  moldau schemas check orders-value order.avsc\n"
-		       "  moldau schemas show orders-value --version 1\n"
-		       "  moldau schemas compatibility orders-value --set FULL",
-		       options, argc, argv))
-		return CLI_USAGE;
-	int verb = cli_verb(&command.cli, verbs, sizeof verbs / sizeof *verbs);
-	int status = verb < 0 ? CLI_USAGE : check_usage(&command.cli);
+	int status = check_usage(&command.cli);
 
 	command.subject = command.cli.n_args > 1 ? command.cli.args[1] : NULL;
 	if (status == CLI_OK)
 		status = registry_client_require(&command.cli, &command.registry, &k);
 	if (status == CLI_OK)
-		status = run[verb](&command);
+		status = run[c->verb](&command);
 	registry_free(command.registry);
 	if (k)
 		kc_close(k);
 	return status;
 }
+
+const struct cli_command cmd_schemas = {
+	.name = "schemas",
+	.summary = "manage the schemas in a schema registry",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.options = options,
+	.examples = "  moldau schemas register orders-value order.avsc\n"
+		    "  moldau schemas check orders-value order.avsc\n"
+		    "  moldau schemas show orders-value --version 1\n"
+		    "  moldau schemas compatibility orders-value --set FULL\n",
+	.run = run_schemas_command,
+};

@@ -5,6 +5,7 @@
 #include "decisions.h"
 #include "store/check.h"
 #include "store_options.h"
+#include "tools/command.h"
 #include "wire/mirror_gen.h"
 
 /* options: moldau-tier.1 */
@@ -78,37 +79,46 @@ static int check_store(const struct cli *c)
 	return check.failed ? CLI_FAILED : CLI_OK;
 }
 
-int cmd_tier(int argc, char **argv)
+static const struct cli_verb verbs[] = {
+	[VERB_CHECK] = { "check", 0, 0, "", "check that the bucket can be written and read" },
+	[VERB_TAKE_OVER] = { "take-over", 0, 0, "", "make this cluster the owner of the bucket's data" },
+	[VERB_ACCEPT_LOSS] = { "accept-loss", 1, 1, "TOPIC",
+			       "give up a topic's records that are missing from the bucket" },
+	[VERB_DISCARD] = { "discard", 1, 1, "TOPIC", "give up all of a topic's records in the bucket" },
+};
+
+static int run_tier_command(const struct cli *c)
 {
-	static const struct cli_verb verbs[] = {
-		[VERB_CHECK] = { "check", 0, 0, "" }, [VERB_TAKE_OVER] = { "take-over", 0, 0, "" },
-		[VERB_ACCEPT_LOSS] = { "accept-loss", 1, 1, "TOPIC" }, [VERB_DISCARD] = { "discard", 1, 1, "TOPIC" },
-	};
-	struct cli c;
+	int status = CLI_FAILED;
 
-	if (!cli_parse(&c, "moldau tier", "moldau tier check|take-over|accept-loss TOPIC|discard TOPIC [OPTION]...\n\n"
-		       "  moldau tier check --config /etc/moldau/broker.conf\n"
-		       "  moldau tier take-over\n"
-		       "  moldau tier accept-loss orders --dry-run", options, argc, argv))
-		return CLI_USAGE;
-	int verb = cli_verb(&c, verbs, sizeof verbs / sizeof *verbs), status = CLI_FAILED;
-
-	if (verb == VERB_TAKE_OVER && cli_has(&c, "dry-run"))
+	if (c->verb == VERB_TAKE_OVER && cli_has(c, "dry-run")) {
 		cli_error("take-over has no dry run", NULL, "`moldau health` says whether it is needed.");
-	if (verb < 0 || (verb == VERB_TAKE_OVER && cli_has(&c, "dry-run")))
 		return CLI_USAGE;
-	if (verb == VERB_CHECK)
-		return check_store(&c);
-	struct kc *k = kc_open_with_own_id(&c);
+	}
+	if (c->verb == VERB_CHECK)
+		return check_store(c);
+	struct kc *k = kc_open_with_own_id(c);
 
 	if (!k)
 		return CLI_UNREACHABLE;
 	if (kc_version(k, KAFKA_TAKE_OVER_STORE, 0) < 0)
 		cli_error("this broker lacks the request", "It is Apache Kafka, or another product.", NULL);
-	else if (verb == VERB_TAKE_OVER)
-		status = tier_take_over(k, &c);
+	else if (c->verb == VERB_TAKE_OVER)
+		status = tier_take_over(k, c);
 	else
-		status = tier_discard_records(k, &c, verb == VERB_DISCARD);
+		status = tier_discard_records(k, c, c->verb == VERB_DISCARD);
 	kc_close(k);
 	return status;
 }
+
+const struct cli_command cmd_tier = {
+	.name = "tier",
+	.summary = "check and repair tiered storage",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.options = options,
+	.examples = "  moldau tier check --config /etc/moldau/broker.conf\n"
+		    "  moldau tier take-over\n"
+		    "  moldau tier accept-loss orders --dry-run\n",
+	.run = run_tier_command,
+};

@@ -6,6 +6,7 @@
 #include "findings.h"
 #include "os/clock_os.h"
 #include "tools/admin/admin_command.h"
+#include "tools/command.h"
 #include "tools/route.h"
 #include "wire/kafka_error.h"
 
@@ -263,31 +264,37 @@ static int run(struct kc *k, const struct cli *c, enum verb verb, int64_t max_ag
 	return status;
 }
 
-int cmd_clients(int argc, char **argv)
+static const struct cli_verb verbs[] = {
+	[LIST] = { "list", 0, 0, "", "list connected clients" },
+	[REFUSALS] = { "refusals", 0, 0, "", "list rejected requests and connections, with the reason" },
+};
+
+static int run_clients_command(const struct cli *c)
 {
-	static const struct cli_verb verbs[] = { [LIST] = { "list", 0, 0, "" }, [REFUSALS] = { "refusals", 0, 0, "" } };
 	static const char *const single[] = { "topic", "principal", "client-id", "address", "broker" };
-	struct cli c;
 
-	if (!cli_parse(&c, "moldau clients", "moldau clients list|refusals [OPTION]...\n\n"
-					     "  moldau clients\n"
-					     "  moldau clients --topic orders\n"
-					     "  moldau clients refusals --address 10.0.0.7",
-		       options, argc, argv))
-		return CLI_USAGE;
 	for (size_t i = 0; i < sizeof single / sizeof *single; i++)
-		cli_require_single(&c, single[i]);
-	int verb = c.n_args == 0 ? LIST : cli_verb(&c, verbs, sizeof verbs / sizeof *verbs);
-
-	if (verb < 0)
-		return CLI_USAGE;
-	int64_t max_age_ms = read_max_age_ms(&c, (enum verb)verb);
-	struct kc *k = kc_open_with_own_id(&c);
+		cli_require_single(c, single[i]);
+	int64_t max_age_ms = read_max_age_ms(c, (enum verb)c->verb);
+	struct kc *k = kc_open_with_own_id(c);
 
 	if (!k)
 		return CLI_UNREACHABLE;
-	int status = run(k, &c, (enum verb)verb, max_age_ms);
+	int status = run(k, c, (enum verb)c->verb, max_age_ms);
 
 	kc_close(k);
 	return status;
 }
+
+const struct cli_command cmd_clients = {
+	.name = "clients",
+	.summary = "show connected clients and rejected requests",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.default_verb = "list",
+	.options = options,
+	.examples = "  moldau clients\n"
+		    "  moldau clients --topic orders\n"
+		    "  moldau clients refusals --address 10.0.0.7\n",
+	.run = run_clients_command,
+};

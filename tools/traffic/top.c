@@ -7,6 +7,7 @@
 #include "findings.h"
 #include "screen.h"
 #include "tools/admin/admin_command.h"
+#include "tools/command.h"
 #include "tools/route.h"
 #include "wire/kafka_error.h"
 
@@ -327,29 +328,22 @@ static int run(struct top *t)
 	return show(t, false);
 }
 
-int cmd_top(int argc, char **argv)
+static int run_top_command(const struct cli *c)
 {
-	struct cli c;
-	struct top t = { .c = &c };
+	struct top t = { .c = c };
 
-	if (!cli_parse(&c, "moldau top", "moldau top [OPTION]...\n\n"
-					 "  moldau top\n"
-					 "  moldau top --once --broker 2\n"
-					 "  moldau top --sort errors --output json",
-		       options, argc, argv))
-		return CLI_USAGE;
-	cli_require_single(&c, "topic");
-	cli_require_single(&c, "broker");
-	if (c.n_args > 0)
-		return admin_command_usage("unexpected argument; a topic is given with --topic", c.args[0]);
-	if (cli_has(&c, "once") && cli_has(&c, "interval"))
+	cli_require_single(c, "topic");
+	cli_require_single(c, "broker");
+	if (c->n_args > 0)
+		return admin_command_usage("unexpected argument; a topic is given with --topic", c->args[0]);
+	if (cli_has(c, "once") && cli_has(c, "interval"))
 		return admin_command_usage("--once and --interval exclude each other", NULL);
-	while (t.order < TRAFFIC_ORDERS_N && strcmp(orders[t.order], cli_value(&c, "sort", orders[0])) != 0)
+	while (t.order < TRAFFIC_ORDERS_N && strcmp(orders[t.order], cli_value(c, "sort", orders[0])) != 0)
 		t.order++;
 	if (t.order == TRAFFIC_ORDERS_N)
-		return admin_command_usage("--sort is bytes, requests, errors or throttled", cli_value(&c, "sort", ""));
-	t.is_live = isatty(STDOUT_FILENO) && !cli_has(&c, "once") && !cli_json(&c);
-	t.k = kc_open_with_own_id(&c);
+		return admin_command_usage("--sort is bytes, requests, errors or throttled", cli_value(c, "sort", ""));
+	t.is_live = isatty(STDOUT_FILENO) && !cli_has(c, "once") && !cli_json(c);
+	t.k = kc_open_with_own_id(c);
 	if (!t.k)
 		return CLI_UNREACHABLE;
 	int status = run(&t);
@@ -357,3 +351,14 @@ int cmd_top(int argc, char **argv)
 	kc_close(t.k);
 	return status;
 }
+
+const struct cli_command cmd_top = {
+	.name = "top",
+	.summary = "show the busiest topics, partitions and clients, and hot keys",
+	.args = "",
+	.options = options,
+	.examples = "  moldau top\n"
+		    "  moldau top --once --broker 2\n"
+		    "  moldau top --sort errors --output json\n",
+	.run = run_top_command,
+};

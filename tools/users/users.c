@@ -13,6 +13,7 @@
 #include "os/crypto/crypto_os.h"
 #include "propagation.h"
 #include "tools/client_config.h"
+#include "tools/command.h"
 #include "tools/hosts/administrator.h"
 #include "wire/kafka_error.h"
 
@@ -334,32 +335,35 @@ static int delete_user(struct kc *k, const struct cli *c)
 	return status;
 }
 
-int cmd_users(int argc, char **argv)
+static const struct cli_verb verbs[] = {
+	{ "create", 1, 1, "USER", "create a user with ACLs and a client properties file" },
+	{ "list", 0, 63, "[USER]...", "list users" },
+	{ "set", 1, 1, "USER", "set a user's password" },
+	{ "delete", 1, 1, "USER", "delete a user" },
+};
+
+static int run_users_command(const struct cli *c)
 {
-	static const struct cli_verb verbs[] = {
-		{ "create", 1, 1, "USER" },
-		{ "list", 0, 63, "[USER]..." },
-		{ "set", 1, 1, "USER" },
-		{ "delete", 1, 1, "USER" },
-	};
 	static int (*const run[])(struct kc * k, const struct cli *c) = {
 		users_create,
 		list_users,
 		set_user,
 		delete_user,
 	};
-	static const struct admin_command command = {
-		"moldau users",
-		"moldau users create|list|set|delete [USER] [OPTION]...\n\n"
+
+	return admin_command_run(kc_open_for_access(c), c, run[c->verb]);
+}
+
+const struct cli_command cmd_users = {
+	.name = "users",
+	.summary = "manage SCRAM users",
+	.verbs = verbs,
+	.verbs_n = sizeof verbs / sizeof *verbs,
+	.options = options,
+	.examples =
 		"  moldau users create billing --produce invoices --consume orders --group billing --file app.conf\n"
 		"  moldau users set alice\n"
 		"  moldau users set billing --mechanism SCRAM-SHA-512 --password-file billing.secret\n"
-		"  moldau users delete alice",
-		options,
-		verbs,
-		sizeof verbs / sizeof *verbs,
-		run,
-	};
-
-	return admin_command_run_for_access(&command, argc, argv);
-}
+		"  moldau users delete alice\n",
+	.run = run_users_command,
+};

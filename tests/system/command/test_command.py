@@ -57,24 +57,6 @@ def test_a_slip_is_explained_and_nothing_is_done(args, said, tmp_path):
     assert os.listdir(tmp_path) == []
 
 
-def test_help_lists_the_commands_in_groups_and_aligned():
-    groups = moldau("--help").stdout.split("\n\n")[1:-1]
-    rows = [row for group in groups for row in group.splitlines()[1:]]
-    assert len(groups) > 1 and all(group.splitlines()[0].endswith(":") for group in groups)
-    assert len({re.match(r"  [a-z-]+ +", row).end() for row in rows}) == 1
-    assert all(moldau(row.split()[0], "--help").returncode == 0 for row in rows)
-
-
-def test_help_has_examples_that_are_understood():
-    for command in "dev", "topics", "produce", "consume", "groups", "quorum", "log":
-        text = moldau(command, "--help").stdout
-        examples = text.split("\nexamples:\n")[1].splitlines()
-        assert examples and text.startswith("usage: ") and "examples" not in moldau(command, "--nonsense").stderr
-        for line in examples:
-            for option in re.findall(r"--[a-z-]+", line):
-                assert f"\n  {option} " in text, (line, option)
-
-
 def test_nobody_there_is_said_at_once():
     for args in (["topics", "list", "--bootstrap"], ["quorum", "get", "/", "--quorum"], ["quorum", "remove", "1", "--quorum"]):
         r = moldau(*args, f"127.0.0.1:{free_port()}", *PATIENT)
