@@ -215,6 +215,21 @@ def test_a_release_check_continues_after_an_interruption_or_a_failure(tmp_path):
     assert "in an earlier run, 7 passed" in release.output and release.output.splitlines()[-1] == total
 
 
+def test_a_release_check_computes_in_the_background_but_not_while_it_measures(tmp_path):
+    release = Release(tmp_path)
+    checks = release.top / "tools/build/check"
+    (checks / "parts.txt").write_text("release simulators computes\nrelease two waits\nrelease regress measures\n")
+    (checks / "release/simulators.sh").write_text(ATTEMPT + "run first attempt first\n")
+    (checks / "release/regress.sh").write_text(ATTEMPT + "run second attempt second\n")
+    release.commit()
+    outlast_the_foreground = 'until grep -q third "$out/ran"; do sleep 0.1; done; sleep 1; echo ended >>"$out/ran"'
+    status, steps = release.check(first=f"{outlast_the_foreground}; false")
+    assert status == 1 and steps[2:] == ["ended", "second"] and "parts yet: simulators\n" in release.output
+    assert release.check(first='kill -KILL "$(cut -d " " -f 4 "/proc/$pid/stat")"') == (1, ["first"])
+    assert release.check(first="echo 700 passed") == (0, ["first"]) and release.has_passed()
+    assert re.fullmatch(r"70\d passed, 0 failed, 0 skipped", release.output.splitlines()[-1])
+
+
 def test_a_step_that_ends_at_once_does_not_hang_the_check(tmp_path):
     release = Release(tmp_path)
     many_steps = 'for n in $(seq 300); do run "build $n" true; done'

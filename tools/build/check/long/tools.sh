@@ -1,0 +1,1 @@
+run "the kafka-* tools beside Apache Kafka's" tests/interop/kafka-scripts
