@@ -79,8 +79,9 @@ void identity_check(struct preflight *p, enum identity_kind kind, const char *di
 	    !read_directory_id(kind, directory, found) || strcmp(recorded, found) == 0)
 		return;
 	preflight_fail(p, "%.120s %s: is its volume mounted? If the disk was replaced, or the directory emptied or "
-		       "exchanged on purpose, delete %.200s and start again", directory,
-		       found[0] ? "is not the directory that this node had" :
+			  "exchanged on purpose, delete %.200s and start again",
+		       directory,
+		       found[0] ? "is not this node's previous directory" :
 				  "is empty, but this node has had data there",
 		       record);
 }

@@ -44,7 +44,7 @@
 #define HANDOVER_TURNS 50		/* leadership is handed over within 0.5 s, or left to an election */
 #define DRAIN_TURNS 200			/* 2 s: a disk that takes longer is left to recovery */
 #define WHY 512
-#define IGNORED "these settings of ZooKeeper change nothing here"
+#define IGNORED "these ZooKeeper settings have no effect"
 
 #define PEERS_MAX 7
 
@@ -74,12 +74,12 @@ static const struct option_row {
 	  sizeof arg_set.cluster_id },
 	{ "peer-listen", "HOST:PORT for the other nodes of the quorum", arg_set.peer_listen,
 		sizeof arg_set.peer_listen },
-	{ "peer-address", "HOST:PORT where they reach it (peer-listen)", arg_set.peer_address,
+	{ "peer-address", "HOST:PORT where the other nodes reach this node (peer-listen)", arg_set.peer_address,
 	  sizeof arg_set.peer_address },
 	{ "voters", "members of a new quorum: ID@HOST:PORT,... of their peer ports", arg_set.voters,
 		sizeof arg_set.voters },
 	{ "join", "HOST:PORT,... of members of a quorum to be joined", arg_set.join, sizeof arg_set.join },
-	{ "observer", "true: joins without a vote", arg_set.observer, sizeof arg_set.observer },
+	{ "observer", "true: join as a non-voting observer", arg_set.observer, sizeof arg_set.observer },
 	{ "heartbeat-ms", "the leader's heartbeat interval (50)", arg_set.beat_ms, sizeof arg_set.beat_ms },
 	{ "election-timeout-ms", "minimum; randomized up to twice that (300)", arg_set.elect_ms,
 		sizeof arg_set.elect_ms },
@@ -94,19 +94,19 @@ static const struct option_row {
 	{ "tls-ca", "PEM file of the CAs of nodes and clients", arg_tls.ca, sizeof arg_tls.ca },
 	{ "peer-subjects", "subjects of nodes' certificates (OU=moldau-quorum)", arg_tls.peer_subjects,
 	  sizeof arg_tls.peer_subjects },
-	{ "client-subjects", "of clients who may change the cluster (OU=moldau-quorum;OU=moldau-system)",
+	{ "client-subjects", "subjects that may change the cluster (OU=moldau-quorum;OU=moldau-system)",
 	  arg_tls.client_subjects, sizeof arg_tls.client_subjects },
 	{ "allow-plaintext", "true: without TLS, admit other hosts and other local accounts (false)",
 	  arg_tls.allow_plaintext, sizeof arg_tls.allow_plaintext },
-	{ "import-zookeeper", "DIR: take a ZooKeeper's dataDir over into an empty data-dir, then exit",
+	{ "import-zookeeper", "DIR: import a ZooKeeper dataDir into an empty data-dir, then exit",
 	  arg_set.import, sizeof arg_set.import },
-	{ "import-zookeeper-logs", "DIR: its dataLogDir, when it is another one", arg_set.import_logs,
+	{ "import-zookeeper-logs", "DIR: ZooKeeper's dataLogDir, if it is separate", arg_set.import_logs,
 	  sizeof arg_set.import_logs },
 	{ "force-new-quorum", "true: the other members are lost for good; make this node the only one, then exit",
 	  arg_set.force, sizeof arg_set.force },
 	{ "restore", "FILE of moldau backup metadata: fill an empty data-dir from it, then exit", arg_set.restore,
 	  sizeof arg_set.restore },
-	{ "snapshot-log-bytes", "a snapshot is written after so much log (67108864)", arg_set.snapshot_bytes,
+	{ "snapshot-log-bytes", "bytes of log between snapshots (67108864)", arg_set.snapshot_bytes,
 	  sizeof arg_set.snapshot_bytes },
 };
 
@@ -137,11 +137,11 @@ static int usage(void)
 
 	fputs("usage: moldau-quorum [-n] [-c FILE] [--NAME VALUE]...\n"
 	      "  -n                           check the settings and exit\n"
-	      "  -c FILE                      settings, NAME=VALUE a line; options are stronger\n", to);
+	      "  -c FILE                      settings, one NAME=VALUE per line; options override them\n", to);
 	for (size_t i = 0; i < ROWS; i++)
 		fprintf(to, "  --%-26s %s\n", arg_rows[i].name, arg_rows[i].help);
 	zk_conf_help(help_row, to);
-	fputs("  --zookeeper-config           FILE: a zoo.cfg to be this server's settings; may be given again\n", to);
+	fputs("  --zookeeper-config           FILE: read settings from a zoo.cfg; may be repeated\n", to);
 	fputs("  --version                    print the version and exit\nSee moldau-quorum(8).\n", to);
 	return 0;
 }
@@ -238,7 +238,7 @@ static bool load_file(const char *path, char *why)
 			end--;
 		ok = set(p, (size_t)(end - p), value, inner);
 		if (ok && (strcasecmp(arg_set.force, "false") != 0 || arg_set.restore[0])) {	/* each start would */
-			snprintf(inner, WHY, "%.*s is done once: give it on the command line", (int)(end - p), p);
+			snprintf(inner, WHY, "%.*s is a one-time action: give it on the command line", (int)(end - p), p);
 			ok = false;
 		}
 		if (!ok)
@@ -287,7 +287,7 @@ static bool check_voters(struct settings *s, char *why)
 		if (at)
 			*at = 0;
 		if (!at || !setting_number(v, INT32_MAX, &id) || !setting_is_address(at + 1)) {
-			snprintf(why, WHY, "voters wants ID@HOST:PORT,..., not \"%.100s%s%.100s\"", v, at
+			snprintf(why, WHY, "voters must be ID@HOST:PORT,..., not \"%.100s%s%.100s\"", v, at
 				? "@" : "", at ? at + 1 : "");
 			return false;
 		}
@@ -321,24 +321,24 @@ static bool check_join(struct settings *s, char *why)
 	memcpy(text, arg_set.join, sizeof text);
 	for (char *v; (v = next_of(&list)) != NULL;) {
 		if (!setting_is_address(v) || s->njoin == PEERS_MAX) {
-			snprintf(why, WHY, "join wants up to %d of HOST:PORT, not \"%.200s\"", PEERS_MAX, v);
+			snprintf(why, WHY, "join must list at most %d HOST:PORT, not \"%.200s\"", PEERS_MAX, v);
 			return false;
 		}
 		s->join[s->njoin++] = v;
 	}
 	if (s->njoin > 0 && s->nvoters > 0)
-		snprintf(why, WHY, "voters begin a new quorum and join enters another: one of the two");
+		snprintf(why, WHY, "set either voters (for a new quorum) or join (for an existing quorum), not both");
 	return s->njoin == 0 || s->nvoters == 0;
 }
 
 static bool check_peers(struct settings *s, char *why)
 {
 	if (arg_set.peer_listen[0] && !setting_has_port(arg_set.peer_listen)) {
-		snprintf(why, WHY, "peer-listen wants HOST:PORT");
+		snprintf(why, WHY, "peer-listen must be HOST:PORT");
 		return false;
 	}
 	if (arg_set.peer_address[0] && !setting_is_address(arg_set.peer_address)) {
-		snprintf(why, WHY, "peer-address wants HOST:PORT, not \"%.200s\"", arg_set.peer_address);
+		snprintf(why, WHY, "peer-address must be HOST:PORT, not \"%.200s\"", arg_set.peer_address);
 		return false;
 	}
 	s->address = arg_set.peer_address[0] ? arg_set.peer_address : NULL;
@@ -358,7 +358,7 @@ static bool check_peers(struct settings *s, char *why)
 		return false;
 	}
 	if (s->observer && s->njoin == 0) {
-		snprintf(why, WHY, "observer goes with join");
+		snprintf(why, WHY, "observer requires join");
 		return false;
 	}
 	return true;
@@ -405,33 +405,33 @@ static bool check(struct settings *s, char *why)
 	if (arg_set.data_dir[0] == 0 && z->data_dir[0] != 0)
 		zk_main_choose_directory(z, arg_set.data_dir, sizeof arg_set.data_dir);
 	if (arg_set.data_dir[0] == 0)
-		snprintf(why, WHY, "data-dir is not set: the folder of log and snapshots");
+		snprintf(why, WHY, "data-dir is not set: name a directory for the log and snapshots");
 	else if (stat(arg_set.data_dir, &st) == 0 && !S_ISDIR(st.st_mode))
-		snprintf(why, WHY, "data-dir: %s is not a folder", arg_set.data_dir);
+		snprintf(why, WHY, "data-dir: %s is not a directory", arg_set.data_dir);
 	else if (arg_set.listen[0] == 0 && !z->from_zoo)
 		snprintf(why, WHY, "listen is not set: HOST:PORT where brokers and tools connect");
 	else if (arg_set.listen[0] && !setting_has_port(arg_set.listen))
-		snprintf(why, WHY, "listen wants HOST:PORT, not \"%s\"", arg_set.listen);
+		snprintf(why, WHY, "listen must be HOST:PORT, not \"%s\"", arg_set.listen);
 	else if (arg_set.metrics[0] && !setting_has_port(arg_set.metrics))
-		snprintf(why, WHY, "metrics wants HOST:PORT, not \"%s\"", arg_set.metrics);
+		snprintf(why, WHY, "metrics must be HOST:PORT, not \"%s\"", arg_set.metrics);
 	else if (z->admin[0] && !z->listen[0] && !z->secure[0])
-		snprintf(why, WHY, "zookeeper-admin goes with zookeeper-listen or zookeeper-tls-listen");
+		snprintf(why, WHY, "zookeeper-admin requires zookeeper-listen or zookeeper-tls-listen");
 	else if (!setting_number(arg_set.node_id, INT32_MAX, &s->node_id))
-		snprintf(why, WHY, "node-id wants a number, not \"%s\"", arg_set.node_id);
+		snprintf(why, WHY, "node-id must be a number, not \"%s\"", arg_set.node_id);
 	else if (!setting_number(arg_set.snapshot_bytes, UINT64_MAX / 2, &s->snapshot_bytes))
-		snprintf(why, WHY, "snapshot-log-bytes wants a number, not \"%s\"", arg_set.snapshot_bytes);
+		snprintf(why, WHY, "snapshot-log-bytes must be a number, not \"%s\"", arg_set.snapshot_bytes);
 	else if (arg_set.cluster_id[0] && !uuid_parse(str_of(arg_set.cluster_id), &id))
-		snprintf(why, WHY, "cluster-id wants 22 characters of base64url, not \"%s\"", arg_set.cluster_id);
+		snprintf(why, WHY, "cluster-id must be 22 characters of base64url, not \"%s\"", arg_set.cluster_id);
 	else if (!s->observer && strcasecmp(arg_set.observer, "false") != 0)
-		snprintf(why, WHY, "observer wants true or false, not \"%s\"", arg_set.observer);
+		snprintf(why, WHY, "observer must be true or false, not \"%s\"", arg_set.observer);
 	else if (!s->force && strcasecmp(arg_set.force, "false") != 0)
-		snprintf(why, WHY, "force-new-quorum wants true or false, not \"%s\"", arg_set.force);
+		snprintf(why, WHY, "force-new-quorum must be true or false, not \"%s\"", arg_set.force);
 	else if (s->force + imports() + (arg_set.restore[0] != 0) > 1)
 		snprintf(why, WHY, "force-new-quorum, import-zookeeper and restore exclude each other");
 	else if (!setting_number(arg_set.beat_ms, 10000, &s->beat_ms) || s->beat_ms < 5)
-		snprintf(why, WHY, "heartbeat-ms wants 5 to 10000, not \"%s\"", arg_set.beat_ms);
+		snprintf(why, WHY, "heartbeat-ms must be from 5 to 10000, not \"%s\"", arg_set.beat_ms);
 	else if (!setting_number(arg_set.elect_ms, 100000, &s->elect_ms) || s->elect_ms < 3 * s->beat_ms)
-		snprintf(why, WHY, "election-timeout-ms wants at least 3 times heartbeat-ms and at most 100000");
+		snprintf(why, WHY, "election-timeout-ms must be at least 3 times heartbeat-ms and at most 100000");
 	else
 		return check_peers(s, why) && check_tls(s, why);
 	return false;
@@ -784,7 +784,7 @@ int main(int argc, char **argv)
 	}
 	int err = one_shot ? once(&settings, only_check, why) : run(&settings, why);
 	if (err < 0)
-		log_os("quorum", LOG_OS_ERROR, settings.force ? "cannot go on alone" : imports() ? "cannot import" :
+		log_os("quorum", LOG_OS_ERROR, settings.force ? "cannot force a new quorum" : imports() ? "cannot import" :
 		       one_shot ? "cannot restore" : "cannot start", why, NULL);
 	return err < 0 ? 1 : err;
 }

@@ -94,8 +94,8 @@ static int ask_others(struct alone *a, struct loop_os *os_loop, struct net *net,
 	a->loop->calls->timer_stop(a->loop, &a->patience);
 	for (uint32_t i = 0; i < a->role.nmembers; i++)
 		if (a->other[i].lives) {
-			snprintf(why, cap, "node %u answers at %s: as long as other members run there would be two "
-				 "quorums. Stop it, or if a majority lives, let this node join them",
+			snprintf(why, cap, "node %u responds at %s: while other members run, there would be two "
+				 "quorums. Stop it, or if a majority is running, let this node join them",
 				 a->other[i].m->id, a->other[i].m->address);
 			return E_EXIST;
 		}
@@ -131,17 +131,17 @@ static void on_log(void *user, const char *msg, const char *detail)
 static void say(const struct alone *a, bool only_check)
 {
 	const struct node *n = a->n;
-	const char *sep = " Empty the data folders of the other nodes (";
+	const char *sep = " Empty the data directories of the other nodes (";
 
 	printf("node %u %s:\n  last zxid     %lld\n  last entry    %llu of term %llu\n", n->conf.id,
-	       only_check ? "could go on alone, with" : "is the only member of its quorum now, with",
+	       only_check ? "could become the only member, with" : "is the only member of its quorum now, with",
 	       (long long)n->next_zxid - 1, (unsigned long long)n->raft.last,
 	       (unsigned long long)raft_term_of(&n->raft, n->raft.last));
 	if (n->raft.recovering)
-		printf("  lost          its log was damaged, and what only other nodes had of it is given up\n");
+		printf("  lost          its log was damaged; entries that only other nodes stored are discarded\n");
 	if (only_check) {
 		printf("Compare with the other nodes that are left: the one whose last entry has the highest term, and "
-		       "of these\nthe highest number, has the most.\n");
+		       "of these\nthe highest index, is the most up to date.\n");
 		return;
 	}
 	printf("Start it as before.");
@@ -150,7 +150,7 @@ static void say(const struct alone *a, bool only_check)
 			printf("%s%u", sep, a->role.members[i].id);
 			sep = ", ";
 		}
-	puts(a->role.nmembers == 1 ? "" : ") before you start them: they join it.\nThose without --voters that "
+	puts(a->role.nmembers == 1 ? "" : ") before you start them; they then join this node.\nNodes without --voters that "
 	     "name this node need --join with its peer address.");
 }
 
@@ -162,7 +162,7 @@ static int check(const struct alone *a, char *why, size_t cap)
 	for (uint32_t i = 0; i < r->nmembers; i++)
 		member |= r->members[i].self;
 	if (!member) {
-		snprintf(why, cap, "%s holds no member of a quorum", a->n->conf.dir);
+		snprintf(why, cap, "%s contains no quorum member's data", a->n->conf.dir);
 		return E_NOENT;
 	}
 	if (!node_has_space(a->n)) {
@@ -185,7 +185,7 @@ int main_alone(struct loop_os *os_loop, struct disk *d, const struct node_config
 	int err = d->calls->open(d, path, DISK_RDONLY, &file);		/* opening a node would make one */
 
 	if (err == E_NOENT)
-		snprintf(why, cap, "%s holds no member of a quorum", conf->dir);
+		snprintf(why, cap, "%s contains no quorum member's data", conf->dir);
 	else if (err)
 		snprintf(why, cap, "%s: %s", path, err_text(err));
 	if (err)

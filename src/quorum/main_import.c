@@ -47,7 +47,7 @@ static int verify(struct loop *loop, struct disk *d, struct node_config *conf, u
 	if (err)
 		return err;
 	if (coord_nodes(node_coord(n)) != nodes || coord_zxid(node_coord(n)) != zxid) {
-		snprintf(why, cap, "%s does not give back what was imported", conf->dir);
+		snprintf(why, cap, "%s does not match the imported data when read back", conf->dir);
 		err = E_DAMAGED;
 	}
 	node_close(n);
@@ -89,7 +89,7 @@ static void say(const struct zk_import *im, const struct node_config *conf, uint
 	static const char *const digests[] = {
 		[IMPORT_DIGEST_NONE] = "none was logged with the last transaction",
 		[IMPORT_DIGEST_SAME] = "the same",
-		[IMPORT_DIGEST_DIFFERS] = "ANOTHER ONE: compare the trees before you rely on this one",
+		[IMPORT_DIGEST_DIFFERS] = "DIFFERENT: compare the trees before you rely on the import",
 	};
 
 	if (conf)
@@ -151,6 +151,6 @@ const char *main_import_wanted(struct disk *d, const char *dir, const char *log_
 	}
 	snprintf(text, sizeof text, "%.200s holds a ZooKeeper's data, and a new quorum would begin empty: stop that "
 		 "ZooKeeper and run this node once with --import-zookeeper %.200s; or start it with --import-zookeeper "
-		 "none to begin without them", where, dir);
+		 "none to start empty", where, dir);
 	return text;
 }

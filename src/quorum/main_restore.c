@@ -26,11 +26,11 @@ static const char *find_problem(const uint8_t *p, uint64_t len)
 	struct uuid id;
 
 	if (len < frame || memcmp(p, QUORUM_COPY_MAGIC, QUORUM_COPY_AT_FORMAT) != 0)
-		return "it is no file of `moldau backup metadata`";
+		return "it is not a file from `moldau backup metadata`";
 	if (be16_get(p + QUORUM_COPY_AT_FORMAT) > QUORUM_COPY_FORMAT)
 		return "a newer release wrote it";
 	if (be64_get(p + QUORUM_COPY_AT_BYTES) > len - frame)
-		return "it is cut short";
+		return "it is truncated";
 	if (be64_get(p + QUORUM_COPY_AT_BYTES) != len - frame ||
 	    be32_get(p + len - QUORUM_COPY_CRC_BYTES) != crc32c(0, p, len - QUORUM_COPY_CRC_BYTES) ||
 	    !uuid_parse((struct str){ (const char *)p + QUORUM_COPY_AT_CLUSTER, UUID_TEXT }, &id))
@@ -46,7 +46,7 @@ static const char *load_tree(const uint8_t *p, uint64_t len, const struct node_c
 	if (problem)
 		return problem;
 	if (conf->cluster_given && memcmp(conf->cluster_id, p + QUORUM_COPY_AT_CLUSTER, UUID_TEXT) != 0)
-		return "it is of another cluster than cluster-id names";
+		return "it belongs to a different cluster than cluster-id";
 	int err = coord_load(tree, p + QUORUM_COPY_HEAD_BYTES, be64_get(p + QUORUM_COPY_AT_BYTES));
 
 	if (err != OK)
@@ -107,7 +107,7 @@ int main_restore(struct loop_os *loop, struct disk *d, const struct node_config 
 	if (problem)
 		snprintf(why, cap, "%.300s: %s", path, problem);
 	else
-		printf("%s has %llu nodes of cluster %s, and is %lld s old\n", path,
+		printf("%s contains %llu znodes of cluster %s, and is %lld s old\n", path,
 		       (unsigned long long)coord_nodes(tree), conf->cluster_id,
 		       (long long)(clock_os()->wall_ms(clock_os()) / 1000) -
 			       (long long)(be64_get(file + QUORUM_COPY_AT_TIME) / 1000));
@@ -123,6 +123,6 @@ int main_restore(struct loop_os *loop, struct disk *d, const struct node_config 
 	if (err == OK)
 		err = main_alone(loop, d, &one, false, why, cap);
 	if (err == OK)
-		puts("Start the other nodes with empty directories: they join it.");
+		puts("Start the other nodes with empty directories; they then join this node.");
 	return err;
 }

@@ -25,11 +25,11 @@ int main_tls_open(struct main_tls *t, char *why, size_t cap)
 	bool any = t->certificate[0] || t->key[0] || t->ca[0], all = t->certificate[0] && t->key[0] && t->ca[0];
 
 	if (strcasecmp(t->allow_plaintext, "true") != 0 && strcasecmp(t->allow_plaintext, "false") != 0) {
-		snprintf(why, cap, "allow-plaintext wants true or false, not \"%s\"", t->allow_plaintext);
+		snprintf(why, cap, "allow-plaintext must be true or false, not \"%s\"", t->allow_plaintext);
 		return E_BAD;
 	}
 	if (any && !all) {
-		snprintf(why, cap, "tls-certificate, tls-key and tls-ca go together");
+		snprintf(why, cap, "tls-certificate, tls-key and tls-ca must be set together");
 		return E_BAD;
 	}
 	if (!any)

@@ -210,7 +210,7 @@ int zk_main_member(struct zk_main *m, bool observes, char *node_id, size_t id_ca
 	if (observer)
 		voters[0] = 0;			/* it joins them */
 	if (!self)
-		snprintf(why, ZK_CONF_WHY, "%.300s says %.10s, and there is no such server", path, node_id);
+		snprintf(why, ZK_CONF_WHY, "%.300s contains the id %.10s, but there is no such server", path, node_id);
 	return self ? OK : E_BAD;
 }
 
@@ -364,7 +364,7 @@ static void take(struct zk_main *m, struct net *net, bool secure, int fd)
 	if (m->refused_told_us != 0 && now - m->refused_told_us < TELL_US)
 		return;
 	m->refused_told_us = now;
-	on_log(m, "clients are refused: what is left of the limit of open files is for brokers and nodes", NULL);
+	on_log(m, "clients are refused: the remaining file descriptors are reserved for brokers and nodes", NULL);
 }
 
 static void on_accept(void *ctx, int fd)

@@ -84,10 +84,10 @@ static void fail(struct tree *t, int err)
 	bool children = err == E_LIMIT && strcmp(t->what, "delete") == 0;	/* client/quorum.h */
 
 	snprintf(what, sizeof what, "%s %s: %s", t->what, t->path, children ? "it has children" : err_text(err));
-	cli_error(what, err == E_CONFLICT ? "The node has another version; see moldau quorum get." :
-		  children ? "Delete these first; see moldau quorum ls." :
-		  err == E_NOENT && cli_has(t->q->c, "create") ? "Its parent has to be made first." :
-		  err == E_BAD ? "A path does not end in /, and has no empty part, . or .. in it." : NULL, NULL);
+	cli_error(what, err == E_CONFLICT ? "The znode's version differs; see `moldau quorum get`." :
+		  children ? "Delete them first; see `moldau quorum ls`." :
+		  err == E_NOENT && cli_has(t->q->c, "create") ? "Create its parent first." :
+		  err == E_BAD ? "A path must not end in / or contain an empty, '.' or '..' part." : NULL, NULL);
 	stop(t, status_of(err));
 }
 
@@ -337,8 +337,8 @@ static void on_end(struct loop_timer *timer)
 {
 	struct tree *t = timer->user;
 
-	cli_error("the quorum did not answer in time", t->q->address[0],
-		  "Is it running, and has it a leader? See moldau quorum status.");
+	cli_error("the quorum did not respond in time", t->q->address[0],
+		  "Check with `moldau quorum status` that it is running and has a leader.");
 	stop(t, CLI_UNREACHABLE);
 }
 
@@ -349,16 +349,16 @@ static int tree_command(struct quorum *q)
 	const struct cli *c = q->c;
 
 	if (c->args[1][0] != '/') {
-		cli_error("a path begins with /", c->args[1], NULL);
+		cli_error("the path must begin with /", c->args[1], NULL);
 		return CLI_USAGE;
 	}
 	if (cli_has(c, "create") && cli_has(c, "version")) {
-		cli_error("a node that is made has no version yet", NULL, "Leave --create or --version out.");
+		cli_error("a new znode has no version yet", NULL, "Leave --create or --version out.");
 		return CLI_USAGE;
 	}
 	if (strcmp(c->args[0], "delete") == 0 &&
 	    (strcmp(c->args[1], "/zookeeper/quota") == 0 || strcmp(c->args[1], "/zookeeper/config") == 0)) {
-		cli_error("this node is not deleted, as ZooKeeper clients need it", c->args[1], NULL);
+		cli_error("cannot delete this znode: ZooKeeper clients need it", c->args[1], NULL);
 		return CLI_FAILED;
 	}
 	t = (struct tree){ .q = q, .what = c->args[0], .path = c->args[1] };

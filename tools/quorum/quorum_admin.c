@@ -255,8 +255,8 @@ static void print_members(const struct status *s)
 	}
 	cli_table_print(t, stdout);
 	if (s->leader < 0 && s->n > 1)
-		printf("\nNothing is served until a majority of the voters is there.\n"
-		       "If they are lost for good: \"Lost majority\" in moldau-quorum(8).\n");
+		printf("\nNothing is served until a majority of the voters is reachable.\n"
+		       "If they are permanently lost, see \"Lost majority\" in moldau-quorum(8).\n");
 	putchar('\n');
 }
 
@@ -305,10 +305,10 @@ static int nobody(const struct quorum *q)
 		text_add(&t, i > 0 ? "," : "");
 		text_add(&t, q->address[i]);
 	}
-	cli_error("no node of the quorum answers", asked,
-		  "Name its nodes with --quorum HOST:PORT,...; moldau dev prints them in its line \"quorum\".\n"
+	cli_error("no quorum node responds", asked,
+		  "Name its nodes with --quorum HOST:PORT,...; moldau dev prints them in its \"quorum\" line.\n"
 		  "  These are their --listen addresses, not those for ZooKeeper clients.\n"
-		  "  Where they speak TLS, --tls-certificate, --tls-key and --tls-ca are needed, of their authority.\n"
+		  "  If they use TLS, give --tls-certificate, --tls-key and --tls-ca from their CA.\n"
 		  "  Without TLS, they admit only root and the user that runs them.");
 	return CLI_UNREACHABLE;
 }
@@ -327,10 +327,10 @@ static int health(const struct ask *v, int n)
 		if (strcmp(first->status.cluster_id, v[i].status.cluster_id) != 0) {
 			char why[512];
 
-			snprintf(why, sizeof why, "%.150s is of %s, %.150s of %s", first->address,
+			snprintf(why, sizeof why, "%.150s is in %s, %.150s in %s", first->address,
 				 first->status.cluster_id, v[i].address, v[i].status.cluster_id);
 			cli_error("these nodes belong to different clusters", why,
-				  "If one has lost its disk: \"Lost disks\" in moldau-quorum(8).");
+				  "If a node has lost its disk, see \"Lost disks\" in moldau-quorum(8).");
 			return CLI_FAILED;
 		}
 	}
@@ -368,8 +368,8 @@ static const struct {
 } changes[] = {
 	{ "add", QA_ADD, "added" },
 	{ "remove", QA_REMOVE, "removed" },
-	{ "transfer", QA_TRANSFER, "leadership was handed over" },
-	{ "snapshot", QA_SNAPSHOT, "the snapshot is on the disk" },
+	{ "transfer", QA_TRANSFER, "leadership was transferred" },
+	{ "snapshot", QA_SNAPSHOT, "the snapshot was written" },
 };
 
 /* Any node passes a change on, but who is frozen answers nobody, and who is removed may not hear of the end of it: the
@@ -418,7 +418,7 @@ int quorum_change(struct quorum *q)
 	if (c->n_args > 1) {
 		id = strtol(c->args[1], &end, 10);
 		if (end == c->args[1] || *end || id < 0 || id > INT32_MAX) {
-			cli_error("the ID of a node is a number", c->args[1], "See moldau quorum status.");
+			cli_error("the node ID must be a number", c->args[1], "See `moldau quorum status`.");
 			return CLI_USAGE;
 		}
 	}
@@ -436,10 +436,10 @@ int quorum_change(struct quorum *q)
 	if (a.err) {
 		char what[64];
 
-		snprintf(what, sizeof what, "nobody said that %s is done", changes[k].name);
+		snprintf(what, sizeof what, "%s was not confirmed", changes[k].name);
 		cli_error(what, err_text(a.err), changes[k].kind == QA_ADD ?
-			  "Does the new node run, started with --join? See \"moldau quorum status\"." :
-			  "It may be done all the same: see \"moldau quorum status\".");
+			  "Was the new node started with --join? See `moldau quorum status`." :
+			  "It may still have succeeded: see `moldau quorum status`.");
 		return CLI_UNREACHABLE;
 	}
 	if (a.refused) {

@@ -65,7 +65,7 @@ int quorum_certs(const struct cli *c)
 		return CLI_OK;
 	}
 	if (new_ca)
-		printf("%s/ca.pem, %s/ca.key: a new authority; keep its key apart from the nodes\n", dir, dir);
+		printf("%s/ca.pem, %s/ca.key: a new CA; do not store its key on the nodes\n", dir, dir);
 	printf("%s/%s.pem, %s/%s.key: %s, for %d days\n", dir, w.name, dir, w.name, kinds[k].name, w.days);
 	return CLI_OK;
 }
@@ -93,12 +93,12 @@ int quorum_tls(struct quorum *q, const json_t *profile)
 	if (given == 0)
 		return CLI_OK;
 	if (given < 3) {
-		cli_error("--tls-certificate, --tls-key and --tls-ca go together", NULL,
+		cli_error("--tls-certificate, --tls-key and --tls-ca must be given together", NULL,
 			  "Give all three, or none, here or in the environment.");
 		return CLI_USAGE;
 	}
 	if (tls_os_new(v[0], v[1], v[2], TLS_CLIENT_NEED, &tls, why, sizeof why) != OK) {
-		cli_error("no TLS with the quorum", why, "moldau quorum certs makes certificates");
+		cli_error("cannot set up TLS", why, "`moldau quorum certs` creates certificates.");
 		return CLI_FAILED;
 	}
 	net_os_tls(q->net, tls, "moldau");

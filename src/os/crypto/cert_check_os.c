@@ -90,7 +90,7 @@ void cert_check_name(const struct cert_check *c, struct str host, const char *se
 	for (int i = 0; i < sk_GENERAL_NAME_num(names); i++)
 		add_alt_name(&t, sk_GENERAL_NAME_value(names, i));
 	GENERAL_NAMES_free(names);
-	warn(c, "its certificate is not for %s, so those who connect there will refuse it. It names %s. Make a "
+	warn(c, "its certificate is not for %s, so clients of that address will refuse it. It names %s. Make a "
 		"certificate with that subjectAltName, or change %s",
 	     name, t.len > 0 ? listed : "no host", setting);
 }

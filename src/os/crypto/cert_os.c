@@ -115,7 +115,7 @@ static bool alternatives(const struct cert_wish *w, char *ret, char *why, size_t
 		bool ip = inet_pton(AF_INET, h, bin) == 1 || inet_pton(AF_INET6, h, bin) == 1;
 
 		if (!ip && (!*h || h[strspn(h, LETTERS "0123456789.-*")])) {
-			snprintf(why, cap, "\"%.100s\" is neither the name nor the address of a host", h);
+			snprintf(why, cap, "\"%.100s\" is neither a host name nor an IP address", h);
 			return false;
 		}
 		int n = snprintf(ret + at, SAN_MAX - at, "%s%s:%s", at ? "," : "", ip ? "IP" : "DNS", h);
@@ -135,8 +135,8 @@ static int cut_days(const X509 *ca, const char *dir, int *days, char *why, size_
 	int left = 0, seconds = 0;
 
 	if (ASN1_TIME_diff(&left, &seconds, NULL, X509_get0_notAfter(ca)) != 1 || left <= 0) {
-		snprintf(why, cap, "the authority %.200s/ca.pem ends within a day, or has ended: make another one in a "
-			 "new folder", dir);
+		snprintf(why, cap, "the CA %.200s/ca.pem has expired or expires within a day: create a new CA in a "
+			 "new directory", dir);
 		return E_BAD;
 	}
 	if (*days > left)
@@ -219,7 +219,7 @@ static int get_ca(const char *dir, struct pair *ca, char *why, size_t cap)
 	ca->key = PEM_read_PrivateKey(f, NULL, NULL, NULL);
 	fclose(f);
 	if (!ca->key || X509_check_private_key(ca->cert, ca->key) != 1)
-		return fail(E_BAD, "no key of the authority in", key, why, cap);
+		return fail(E_BAD, "no CA key in", key, why, cap);
 	return OK;
 }
 
@@ -237,7 +237,7 @@ int cert_os_issue(const char *dir, struct cert_wish *w, bool *ret_new_ca, char *
 
 	*ret_new_ca = false;
 	if (!name_ok(w->name)) {
-		snprintf(why, cap, "\"%.100s\" cannot be a name: letters, digits, '.', '_' and '-', and not \"ca\"",
+		snprintf(why, cap, "\"%.100s\" is not a valid name: use letters, digits, '.', '_' and '-', and not \"ca\"",
 			 w->name);
 		return E_BAD;
 	}
@@ -249,7 +249,7 @@ int cert_os_issue(const char *dir, struct cert_wish *w, bool *ret_new_ca, char *
 	if (err == E_NOENT) {
 		*ret_new_ca = true;
 		err = make_ca(&ca, "moldau authority") ? put_pair(dir, "ca", &ca, why, cap)
-						       : fail(E_BAD, "no authority for", dir, why, cap);
+						       : fail(E_BAD, "cannot create a CA in", dir, why, cap);
 	}
 	if (err == OK)
 		err = cut_days(ca.cert, dir, &w->days, why, cap);

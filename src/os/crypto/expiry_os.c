@@ -89,7 +89,7 @@ bool expiry_os_find(const struct tls_os *tls, const char *what, int64_t now_ms, 
 
 	X509_NAME_oneline(X509_get_subject_name(due), subject, sizeof subject);
 	strftime(date, sizeof date, "%Y-%m-%d %H:%M UTC", gmtime_r(&end_s, &utc));
-	snprintf(detail, PROBLEM_DETAIL_BYTES, "%s%s, on %s", due == own ? "" : "the authority ", subject, date);
+	snprintf(detail, PROBLEM_DETAIL_BYTES, "%s%s, on %s", due == own ? "" : "the CA ", subject, date);
 	*ret = (struct problem){ end_s <= now_s ? PROBLEM_CERTIFICATE_EXPIRED : PROBLEM_CERTIFICATE_EXPIRING,
 				 str_of(what), -1, detail, 0 };
 	return true;

@@ -56,7 +56,7 @@ static int bad(SSL_CTX *ctx, const char *what, const char *file, char *why, size
 	const char *reason = ERR_GET_LIB(first) == ERR_LIB_SYS ? strerror(ERR_GET_REASON(first))
 		: ERR_reason_error_string(ERR_peek_last_error());
 
-	snprintf(why, cap, "%s %.200s cannot be used: %s", what, file, reason ? reason : "it makes no sense");
+	snprintf(why, cap, "%s %.200s cannot be used: %s", what, file, reason ? reason : "it is malformed");
 	ERR_clear_error();
 	SSL_CTX_free(ctx);
 	return E_BAD;
@@ -115,7 +115,7 @@ static int load(struct tls_os *t, char *why, size_t cap)
 		return E_BAD;
 	if (t->ca) {
 		if (SSL_CTX_load_verify_locations(ctx, t->ca, NULL) != 1 || revocation_os_load(ctx, t->ca) != OK)
-			return bad(ctx, "the file of authorities", t->ca, why, cap);
+			return bad(ctx, "the CA file", t->ca, why, cap);
 		X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_PARTIAL_CHAIN);
 		SSL_CTX_set_client_CA_list(ctx, SSL_load_client_CA_file(t->ca));
 	}
@@ -137,8 +137,8 @@ void tls_os_reload(struct tls_os *t, const char *role)
 	time_t at;
 
 	if (load(t, text, sizeof text) != OK) {
-		log_os(role, LOG_OS_ERROR, "the certificate stays as it was", text,
-		       "Mend the file and send HUP again.");
+		log_os(role, LOG_OS_ERROR, "the previous certificate stays in use", text,
+		       "Fix the file and send SIGHUP again.");
 		return;
 	}
 	at = (time_t)t->expires;

@@ -47,7 +47,8 @@ static int fail(const struct request *r, const char *verb)
 	bool full = error == ENOSPC || error == EDQUOT;
 
 	return store_fail(r->op, denied ? E_PERM : E_IO,
-			  denied ? HINT_ROOT : full ? "Make room in the file system of rsm.config.storage.root." : NULL,
+			  denied ? HINT_ROOT : full ? "Free up space in the file system of rsm.config.storage.root." :
+						      NULL,
 			  "cannot %s %s/%s: %s", verb, r->store->root, r->path, strerror(error));
 }
 

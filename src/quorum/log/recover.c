@@ -11,7 +11,7 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 
-#define WAYS_OUT "restore this folder from a copy, or make the file " RLOG_ACCEPT " in it to go on without it"
+#define WAYS_OUT "restore this directory from a copy, or create the file " RLOG_ACCEPT " in it to accept the loss"
 
 int rlog_get_entry(const uint8_t *p, uint64_t len, uint32_t salt, struct rlog_entry *ret, uint64_t *ret_gap)
 {
@@ -437,7 +437,7 @@ static int load_segment(struct rlog *l, uint64_t first, bool last, const struct 
 		return l->disk->calls->unlink(l->disk, path);
 	}
 	if (err == E_CRC) {
-		snprintf(why, cap, "%s: its head is damaged, and what was in it was acknowledged: " WAYS_OUT, path);
+		snprintf(why, cap, "%s: its header is damaged, and every entry in it was acknowledged: " WAYS_OUT, path);
 		err = E_DAMAGED;
 	} else if (err) {
 		snprintf(why, cap, "%s: %s", path, err_text(err));
@@ -537,8 +537,8 @@ static int check_vote(struct rlog *l, const struct rlog_load *load, char *why, s
 
 	snprintf(why, cap, "%s/vote is damaged or lost (term %llu, the log has %llu), and without it this node could "
 		 "vote twice in a term. %s", l->dir, (unsigned long long)l->term, (unsigned long long)l->last_term,
-		 peers ? "Empty the folder: the node then joins its quorum as a new voter"
-		 : "This node is alone: make the file " RLOG_ACCEPT " in it, and the vote is made from the log");
+		 peers ? "Empty the directory: the node then joins its quorum as a new voter"
+		 : "This node is alone: create the file " RLOG_ACCEPT " there to rebuild the vote from the log");
 	if (peers ? !l->parting : !accepted(l))
 		return E_DAMAGED;
 	l->vote_held = peers;

@@ -410,7 +410,7 @@ void rlog_truncate(struct rlog *l, uint64_t from, uint64_t term)
 		int err = cut_file(l, from);
 
 		if (err) {
-			rlog_fatal(l, "cutting the log", err);
+			rlog_fatal(l, "truncating the log", err);
 			return;
 		}
 		l->written = from - 1;
@@ -545,7 +545,7 @@ static int sync_parent(struct disk *d, const char *dir, bool made, char *why, si
 
 	if (!err || !made)
 		return OK;
-	snprintf(why, why_cap, "cannot sync the folder that %s lies in: %s", dir, err_text(err));
+	snprintf(why, why_cap, "cannot sync the directory that contains %s: %s", dir, err_text(err));
 	return err;
 }
 
@@ -572,7 +572,7 @@ int rlog_open(struct rlog *l, struct disk *d, const struct rlog_config *conf, co
 	buf_init(&l->gather, GATHER_MAX);
 	why[0] = 0;
 	if (strlen(conf->dir) >= RLOG_DIR_MAX) {
-		snprintf(why, why_cap, "data folder: name too long");
+		snprintf(why, why_cap, "data directory: name too long");
 		return E_LIMIT;
 	}
 	memcpy(l->dir, conf->dir, strlen(conf->dir) + 1);
@@ -584,12 +584,12 @@ int rlog_open(struct rlog *l, struct disk *d, const struct rlog_config *conf, co
 	bool made = err == OK;
 
 	if (err && err != E_EXIST) {
-		snprintf(why, why_cap, "cannot make the data folder %s: %s", conf->dir, err_text(err));
+		snprintf(why, why_cap, "cannot create the data directory %s: %s", conf->dir, err_text(err));
 		return err;
 	}
 	err = d->calls->lock(d, conf->dir, &l->lock);
 	if (err) {
-		snprintf(why, why_cap, "%s: %s", conf->dir, err == E_EXIST ? "another process uses this data folder: "
+		snprintf(why, why_cap, "%s: %s", conf->dir, err == E_EXIST ? "another process uses this data directory: "
 			 "stop it, or give this node its own" : err_text(err));
 		return err;
 	}

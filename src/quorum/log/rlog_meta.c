@@ -85,7 +85,7 @@ static int check_mark(struct rlog *l, char *why, size_t cap)
 		return OK;
 	if (err == OK) {
 		l->disk->calls->close(l->disk, file);
-		snprintf(why, cap, "%s: an import into it did not come to its end: empty it, then import again",
+		snprintf(why, cap, "%s: an import did not finish: empty the directory, then import again",
 			 l->dir);
 	}
 	return err ? err : E_DAMAGED;
@@ -143,7 +143,7 @@ int rlog_open_meta(struct rlog *l, const struct rlog_config *conf, char *why, si
 		if (!err)
 			err = check_meta(l, conf, path, text, &known, &old, why, why_cap);
 		if (!err && conf->importing && known) {
-			snprintf(why, why_cap, "%s holds a node already: an import begins one, in an empty folder",
+			snprintf(why, why_cap, "%s already contains a node's data: an import needs an empty directory",
 				 l->dir);
 			err = E_EXIST;
 		}

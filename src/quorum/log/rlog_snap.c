@@ -100,7 +100,7 @@ static void on_snap_dir(struct disk_op *op, int err)
 	struct rlog *l = (struct rlog *)(void *)((char *)op - offsetof(struct rlog, snap.op));
 
 	if (err) {
-		rlog_fatal(l, "syncing the data folder", err);
+		rlog_fatal(l, "syncing the data directory", err);
 		return;
 	}
 	if (l->snap.index <= l->snaps[0]) {	/* an image from the leader was faster */
@@ -126,7 +126,7 @@ static void name_it(struct rlog *l, bool *synced, const char *from, const char *
 	int err = l->disk->calls->rename(l->disk, from, to);
 
 	if (err) {
-		rlog_fatal(l, "naming a snapshot", err);
+		rlog_fatal(l, "renaming a snapshot", err);
 		return;
 	}
 	*op = (struct disk_op){ .what = DISK_SYNC_DIR, .path = l->dir, .done = done };
@@ -253,7 +253,7 @@ static void on_image_dir(struct disk_op *op, int err)
 
 	l->image.on = l->image.busy = false;
 	if (err)
-		rlog_fatal(l, "syncing the data folder", err);
+		rlog_fatal(l, "syncing the data directory", err);
 	else
 		l->ev->on_image(l->user, OK);
 }
@@ -271,7 +271,7 @@ static void on_image_sync(struct disk_op *op, int err)
 	l->disk->calls->close(l->disk, l->image.file);
 	l->image.file = -1;
 	if (err) {
-		rlog_fatal(l, "writing an image from the leader", err);
+		rlog_fatal(l, "writing a snapshot from the leader", err);
 		return;
 	}
 	l->image.synced = true;

@@ -123,7 +123,7 @@ void serve_admin(struct conn *c, uint32_t id, struct mp_reader *m)
 
 	if (!mp_end(m) || node_id < -1 || node_id >= NODE_ANY || address.len >= NODE_ADDRESS_MAX ||
 	    (kind == QA_ADD && (node_id < 0 || address.len < 1)) || (kind == QA_REMOVE && node_id < 0)) {
-		answer(c, id, E_BAD, "the request makes no sense to this node");
+		answer(c, id, E_BAD, "this node cannot parse the request");
 		return;
 	}
 	struct admin *a = mem_alloc(sizeof *a);

@@ -55,7 +55,7 @@ void node_on_room(struct node *n, uint64_t from, const uint8_t *p, uint32_t len)
 		send_room(n, from, ROOM_HAS);
 	if (p[0] == ROOM_HAS && n->served && n->raft.transfer_to == RAFT_NOBODY && !node_has_space(n) &&
 	    node_step(n, &(struct raft_event){ .type = RAFT_EV_TRANSFER, .peer = from }) == OK)
-		node_log(n, "the disk is nearly full: a node with room takes over as leader", "node=%u",
+		node_log(n, "the disk is nearly full: a node with free space takes over as leader", "node=%u",
 			 member_node(n, from));
 }
 

@@ -292,7 +292,7 @@ int member_hello(void *user, const struct peer_hello *h, char *why, size_t cap)
 
 	if (h->node == n->conf.id) {
 		snprintf(why, cap, h->disk == n->raft.id ? "this address is the node's own (node %u)"
-			 : "two nodes have the number %u", h->node);
+			 : "two nodes have the id %u", h->node);
 		return E_CONFLICT;
 	}
 	if (mine[0] && h->cluster_id[0] && strcmp(mine, h->cluster_id) != 0) {
@@ -301,12 +301,12 @@ int member_hello(void *user, const struct peer_hello *h, char *why, size_t cap)
 		return E_FOREIGN;
 	}
 	if (!h->empty && n->raft.last > 0 && h->generation != raft_generation(n->raft.term)) {
-		snprintf(why, cap, "--force-new-quorum parted nodes %u and %u: empty the folder of the one that was "
+		snprintf(why, cap, "--force-new-quorum separated nodes %u and %u: empty the directory of the one that was "
 			 "left out", h->node, n->conf.id);
 		return E_FOREIGN;
 	}
 	if (h->empty && n->raft.last == 0 && h->voters != n->voters_sum && h->voters != 0 && n->voters_sum != 0) {
-		snprintf(why, cap, "nodes %u and %u were told different voters", h->node, n->conf.id);
+		snprintf(why, cap, "nodes %u and %u have different voters settings", h->node, n->conf.id);
 		return E_CONFLICT;
 	}
 	if (!mine[0] && strlen(h->cluster_id) == 22 && named(n, h))
@@ -429,7 +429,7 @@ void node_import(struct node *n, struct coord *tree, struct node_admin *a)
 		continue;
 	if (!n->log.snap.on) {
 		n->image = NULL;
-		a->done(a, E_LIMIT, "the tree's image cannot be written: the disk is full");
+		a->done(a, E_LIMIT, "the snapshot cannot be written: the disk is full");
 	}
 }
 
@@ -495,7 +495,7 @@ int member_admit(struct node *n, uint64_t disk, uint32_t node, struct str addres
 		if (c->m[i].node == node && (c->m[i].flags & RAFT_VOTER) &&
 		    (c->m[i].id == n->raft.id || node_now_ms(n) - n->raft.peer[i].heard_ms < TWIN_MS)) {
 			if (!n->said_twin)
-				node_log(n, "a node asks to join under the number of a voter that is alive",
+				node_log(n, "a node asks to join with the id of a live voter",
 					"node=%u", node);
 			n->said_twin = true;
 			return E_CONFLICT;
@@ -528,7 +528,7 @@ void member_on_join(struct node *n, uint64_t from, const uint8_t *p, uint32_t le
 	if (was_removed(n, from)) {
 		if (n->said_removed_ms == 0 || node_now_ms(n) - n->said_removed_ms > SAID_MS) {
 			n->said_removed_ms = node_now_ms(n);
-			node_log(n, "a node that was removed asks to join; it is let in by \"moldau quorum add\" only",
+			node_log(n, "a node that was removed asks to join; only `moldau quorum add` readmits it",
 				"node=%u disk=%016llx", be32_get(p), (unsigned long long)from);
 		}
 		return;

@@ -39,11 +39,11 @@ static int start_remove(struct node *n, uint32_t node, uint64_t disk, char *why,
 		return OK;
 	}
 	if (!m) {
-		snprintf(why, cap, "there is no member with the number %u", node);
+		snprintf(why, cap, "there is no member with the id %u", node);
 		return E_NOENT;
 	}
 	if (disk != RAFT_NOBODY && (!then || then->node != node)) {
-		snprintf(why, cap, "node %u has another disk than when this was asked for", node);
+		snprintf(why, cap, "node %u has changed its disk since this request", node);
 		return E_CONFLICT;
 	}
 	int err = raft_config_remove(c, m->id, &next);
@@ -76,7 +76,7 @@ static int start_transfer(struct node *n, uint32_t node, char *why, size_t cap)
 		if (c->m[i].node == node && (c->m[i].flags & RAFT_VOTER))
 			to = c->m[i].id;
 	if (to == RAFT_NOBODY && node != NODE_ANY) {
-		snprintf(why, cap, "there is no voter with the number %u", node);
+		snprintf(why, cap, "there is no voter with the id %u", node);
 		return E_NOENT;
 	}
 	int err = node_step(n, &(struct raft_event){ .type = RAFT_EV_TRANSFER, .peer = to });
@@ -99,11 +99,11 @@ static int start_add(struct node *n, uint32_t node, struct str address, bool obs
 		return E_BAD;
 	}
 	if (n->admit.on) {
-		snprintf(why, cap, "node %u is being added; \"remove %u\" gives that up", n->admit.id, n->admit.id);
+		snprintf(why, cap, "node %u is being added; \"remove %u\" cancels that", n->admit.id, n->admit.id);
 		return E_AGAIN;
 	}
 	if (address.len < 3 || address.len >= NODE_ADDRESS_MAX || !memchr(address.p, ':', (size_t)address.len)) {
-		snprintf(why, cap, "an address is HOST:PORT of the node's peer port");
+		snprintf(why, cap, "the address must be HOST:PORT of the node's peer port");
 		return E_BAD;
 	}
 	n->admit.on = true;
@@ -270,7 +270,7 @@ void member_admin_tick(struct node *n, uint64_t now_ms)
 				continue;
 			}
 			a->err = E_TIMEOUT;
-			snprintf(a->why, sizeof a->why, "not within %u s; it may still happen, look at the status",
+			snprintf(a->why, sizeof a->why, "not done within %u s; it may still complete, so check the status",
 				 NODE_ADMIN_MS / 1000);
 		}
 		*at = a->next;

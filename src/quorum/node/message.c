@@ -286,7 +286,7 @@ void message_on_raft(struct node *n, uint64_t from, const uint8_t *p, uint32_t l
 		int err = take_entries(n, t, ev.msg.n, p + HEAD, len - HEAD);
 
 		if (err) {
-			node_log(n, "a leader's entries cannot be taken", "reason=\"%s\"", err_text(err));
+			node_log(n, "cannot append the leader's entries", "reason=\"%s\"", err_text(err));
 			if (err == E_VERSION)
 				n->conf.on_fatal(n->conf.user,
 					"the leader writes entries that this version does not know", err);

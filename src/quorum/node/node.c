@@ -600,7 +600,7 @@ static int is_own_disk(struct node *n, char *why, size_t cap)
 	if (c->n != 1 || c->m[0].id == n->log.disk_id || c->m[0].node != n->conf.id)
 		return OK;
 	snprintf(why, cap, "%s/meta names disk.id=%016llx, and the only member of the log is %016llx: meta was "
-		 "damaged or comes from another folder; put the member's id there", n->conf.dir,
+		 "damaged or comes from another directory; put the member's id there", n->conf.dir,
 		 (unsigned long long)n->log.disk_id, (unsigned long long)c->m[0].id);
 	return E_DAMAGED;
 }
@@ -644,10 +644,10 @@ int node_open(struct disk *d, struct net *net, struct loop *loop, struct clock *
 	n->raft.voted_for = n->log.voted_for;
 	n->raft.recovering = n->log.recovering;
 	if (n->log.repaired)
-		node_log(n, n->log.accepted ? "the log is damaged; what is lost is given up, as " RLOG_ACCEPT " says"
-			 : "the log is damaged; what is lost is fetched from the other nodes", "%s", n->log.damage);
+		node_log(n, n->log.accepted ? "the log is damaged; lost entries are discarded, as " RLOG_ACCEPT " allows"
+			 : "the log is damaged; lost entries are fetched from the other nodes", "%s", n->log.damage);
 	else if (n->log.damage[0])
-		node_log(n, "old log is damaged and set aside; the snapshot has all of it", "%s", n->log.damage);
+		node_log(n, "old log is damaged and set aside; the snapshot covers all of it", "%s", n->log.damage);
 	if (net)
 		n->peers = peers_new(net, loop, clock, conf->seed + 1, conf->peer_subjects, &peer_events, n);
 	loop->calls->turn_hook(loop, on_turn, n);

@@ -191,8 +191,8 @@ static void link_on_close(void *user, struct net_conn *c, int err)
 	if (k->state == LINK_DIALING && !k->told)
 		say(k, err_text(err));
 	if (k->state == LINK_GREETING && !k->told)
-		say(k, k->p->subjects ? "it ends the connection without a greeting"
-				      : "it ends the connection without a greeting; perhaps it wants TLS");
+		say(k, k->p->subjects ? "it closed the connection without a handshake"
+				      : "it closed the connection without a handshake; it may require TLS");
 	wait_then_dial(k);
 	if (was_open)
 		k->p->ev.on_lost(k->p->user, disk);
@@ -274,7 +274,7 @@ static void on_welcome(struct link *k, const uint8_t *p, uint32_t len)
 	if (stranger) {
 		err = stranger;
 	} else if (err) {
-		snprintf(why, sizeof why, "its greeting is not one of moldau-quorum: %s", err_text(err));
+		snprintf(why, sizeof why, "its handshake is not moldau-quorum's: %s", err_text(err));
 	} else if (theirs) {
 		snprintf(why, sizeof why, "it refuses this node: %.*s", words.len > 120 ? 120 : words.len, words.p);
 	} else {
@@ -342,7 +342,7 @@ static void on_link_timer(struct loop_timer *t)
 	if (k->state == LINK_WAITING) {
 		dial(k);
 	} else if (k->state != LINK_OPEN && k->net) {
-		say(k, "it does not answer");
+		say(k, "it does not respond");
 		k->p->net->calls->abort(k->net);
 	}
 }

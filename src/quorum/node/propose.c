@@ -358,7 +358,7 @@ static bool of_this_run(struct node *n, uint64_t disk, uint32_t starts, uint64_t
 	if (starts == n->log.starts && seq > n->first_seq && seq <= n->seq)
 		return true;
 	rlog_disown_vote(&n->log);
-	n->conf.on_fatal(n->conf.user, "the data folder is an older copy of this node's, and may have forgotten "
+	n->conf.on_fatal(n->conf.user, "the data directory is an older copy of this node's, and may have forgotten "
 			 "votes. Empty it: the node then joins its quorum as a new voter", E_EXIST);
 	return false;
 }

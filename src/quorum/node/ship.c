@@ -138,7 +138,7 @@ void ship_start(struct node *n, uint64_t peer)
 	s->buf = mem_alloc(PIECE);
 	s->since_ms = node_now_ms(n);
 	s->sent = s->acked = UINT64_MAX;	/* not known yet */
-	node_log(n, "sending an image to a node that is behind the log", "node=%u index=%llu bytes=%llu",
+	node_log(n, "sending a snapshot to a node that is behind the log", "node=%u index=%llu bytes=%llu",
 		 member_node(n, peer), (unsigned long long)s->what.index, (unsigned long long)s->what.bytes);
 	send_piece(s, 0, NULL, 0);
 }
@@ -258,7 +258,7 @@ void ship_on_image(struct node *n, uint64_t from, const uint8_t *p, uint32_t len
 	if (!err && len > HEAD)
 		err = rlog_image_put(&n->log, be64_get(p + 44), p + HEAD, len - HEAD);
 	if (err && err != E_RANGE) {
-		node_log(n, "an image from the leader cannot be taken", "reason=\"%s\"", err_text(err));
+		node_log(n, "cannot install a snapshot from the leader", "reason=\"%s\"", err_text(err));
 		return;
 	}
 	want(n, what.index, n->log.image.have);
@@ -281,12 +281,12 @@ void ship_taken(struct node *n, int err)
 		node_load_image(n, p, len, what.index, what.term, &config, &err);
 	mem_free(p);
 	if (err) {
-		n->conf.on_fatal(n->conf.user, "an image from the leader cannot be read", err);
+		n->conf.on_fatal(n->conf.user, "a snapshot from the leader cannot be read", err);
 		return;
 	}
 	rlog_image_install(&n->log);
 	n->images_taken++;
-	node_log(n, "an image from the leader replaced the log", "index=%llu bytes=%llu",
+	node_log(n, "a snapshot from the leader replaced the log", "index=%llu bytes=%llu",
 		(unsigned long long)what.index,
 		 (unsigned long long)what.bytes);
 	propose_after_image(n);

@@ -28,7 +28,7 @@ static const struct row {
 	TEXT_ROW("zookeeper-tls-key", NULL, key, "PEM file of its key"),
 	TEXT_ROW("zookeeper-tls-key-password", "ssl.keyStore.password", key_password, "its password, if it has one"),
 	TEXT_ROW(NULL, "ssl.keyStore.passwordPath", key_password_file, NULL),
-	TEXT_ROW("zookeeper-tls-ca", NULL, ca, "PEM file of the authorities whose clients are taken"),
+	TEXT_ROW("zookeeper-tls-ca", NULL, ca, "PEM file of the CAs of client certificates"),
 	TEXT_ROW("zookeeper-tls-client-auth", "ssl.clientAuth", client_auth, "none, want or need (need)"),
 	ADDRESS_ROW("zookeeper-admin", admin, "HOST:PORT of the admin commands over HTTP"),
 	NUMBER_ROW("zookeeper-tick-ms", "tickTime", tick_ms, "unit of session timeouts (2000)"),
@@ -38,24 +38,24 @@ static const struct row {
 		   "longest session timeout (20 ticks)"),
 	NUMBER_ROW("zookeeper-request-bytes-max", "jute.maxbuffer", frame_max, "longest request (1048575)"),
 	NUMBER_ROW("zookeeper-connections-max", "maxClientCnxns", conns_per_host,
-		   "connections of one host, 0: any number (60)"),
+		   "connections per host, 0: no limit (60)"),
 	NUMBER_ROW("zookeeper-outstanding-max", "globalOutstandingLimit", outstanding_max,
-		   "requests at work at once (1000)"),
+		   "maximum outstanding requests (1000)"),
 	NUMBER_ROW("zookeeper-reap-ms", "znode.container.checkIntervalMs", reap_ms,
 		   "how often empty containers and TTL nodes are looked for (60000)"),
-	NUMBER_ROW("zookeeper-nodes-max", NULL, nodes_max, "nodes of all clients together, 0: any number (1000000)"),
+	NUMBER_ROW("zookeeper-nodes-max", NULL, nodes_max, "znodes of all clients, 0: no limit (1000000)"),
 	NUMBER_ROW("zookeeper-bytes-max", NULL, bytes_max,
-		   "bytes of their paths, values and (eightfold) rights, 0: any (1073741824)"),
+		   "bytes of their paths, values and ACLs (counted 8 times), 0: no limit (1073741824)"),
 	TEXT_ROW("zookeeper-words", "4lw.commands.whitelist", words,
-		 "four-letter words that are answered (srvr, isro)"),
+		 "enabled four-letter words (srvr, isro)"),
 	TEXT_ROW("zookeeper-super-digest", "DigestAuthenticationProvider.superDigest", super_digest,
-		 "super:base64(sha1) of who may everything"),
-	TEXT_ROW("zookeeper-super-user", "superUser", super_sasl, "SASL user who may everything"),
+		 "super:base64(sha1) of the superuser"),
+	TEXT_ROW("zookeeper-super-user", "superUser", super_sasl, "SASL user who is the superuser"),
 	TEXT_ROW("zookeeper-users", "java.security.auth.login.config", users_file,
-		 "file of SASL users, NAME=PASSWORD a line or JAAS"),
+		 "file of SASL users, one NAME=PASSWORD per line, or JAAS"),
 	FLAG_ROW("zookeeper-extended-types", "extendedTypesEnabled", extended_types, "true: TTL nodes can be made"),
-	FLAG_ROW("zookeeper-enforce-quota", "enforceQuota", enforce_quota, "true: hard quotas refuse"),
-	FLAG_ROW("zookeeper-skip-acl", "skipACL", skip_acl, "true: rights are not looked at"),
+	FLAG_ROW("zookeeper-enforce-quota", "enforceQuota", enforce_quota, "true: hard quotas are enforced"),
+	FLAG_ROW("zookeeper-skip-acl", "skipACL", skip_acl, "true: ACLs are not checked"),
 	FLAG_ROW("zookeeper-sasl-required", "sessionRequireClientSASLAuth", sasl_required, "true: only SASL users"),
 	FLAG_ROW(NULL, "admin.enableServer", admin_enabled, NULL),
 	FLAG_ROW(NULL, "reconfigEnabled", reconfig, NULL),
@@ -133,7 +133,7 @@ static int take(struct zk_conf *c, const struct row *r, const char *name, const 
 	switch (r->type) {
 	case NUMBER:
 		if (!row_number(r, value, &v)) {
-			snprintf(why, ZK_CONF_WHY, "%.100s wants a number, not \"%.200s\"", name, value);
+			snprintf(why, ZK_CONF_WHY, "%.100s must be a number, not \"%.200s\"", name, value);
 			return E_BAD;
 		}
 		memcpy(member(c, r), &v, sizeof v);
@@ -141,7 +141,7 @@ static int take(struct zk_conf *c, const struct row *r, const char *name, const 
 	case FLAG:
 		if (strcasecmp(value, "true") != 0 && strcasecmp(value, "false") != 0 && strcmp(value, "yes") != 0 &&
 		    strcasecmp(value, "no") != 0) {
-			snprintf(why, ZK_CONF_WHY, "%.100s wants true or false, not \"%.200s\"", name, value);
+			snprintf(why, ZK_CONF_WHY, "%.100s must be true or false, not \"%.200s\"", name, value);
 			return E_BAD;
 		}
 		/* ZooKeeper takes no other word than "yes" for this one. */
@@ -298,14 +298,14 @@ static int add_server(struct zk_conf *c, const char *id_text, const char *spec, 
 	uint32_t at = 0;
 
 	if (!number(id_text, &id) || id > INT32_MAX || zk_conf_server((uint32_t)id, spec, &s) != OK) {
-		snprintf(why, ZK_CONF_WHY, "server.%.20s wants HOST:PORT:PORT[:ROLE][;PORT], not \"%.200s\"", id_text,
+		snprintf(why, ZK_CONF_WHY, "server.%.20s must be HOST:PORT:PORT[:ROLE][;PORT], not \"%.200s\"", id_text,
 			 spec);
 		return E_BAD;
 	}
 	while (at < c->nservers && c->servers[at].id < s.id)
 		at++;
 	if (c->nservers == ZK_CONF_SERVERS || (at < c->nservers && c->servers[at].id == s.id)) {
-		snprintf(why, ZK_CONF_WHY, "server.%.20s: it is there twice, or there are more than %d", id_text,
+		snprintf(why, ZK_CONF_WHY, "server.%.20s: it is listed twice, or there are more than %d", id_text,
 			 ZK_CONF_SERVERS);
 		return E_BAD;
 	}
@@ -357,7 +357,7 @@ static int not_used(struct zk_conf *c, const char *name, const char *value, char
 	}
 	bool tls = strcmp(name, "sslQuorum") == 0 || strncmp(name, "ssl.quorum.", 11) == 0;
 
-	snprintf(why, ZK_CONF_WHY, "%.100s has no meaning here: take the line out, %s", name,
+	snprintf(why, ZK_CONF_WHY, "%.100s is not supported: remove the line, %s", name,
 		 tls ? "and give --tls-certificate, --tls-key and --tls-ca" : "or see moldau-quorum.conf(5)");
 	return E_BAD;
 }
@@ -492,7 +492,7 @@ static int jaas(struct zk_conf *c, const char *p, char *why)
 		if (*p == '"') {
 			p = jaas_quoted(p, text, sizeof text);
 			if (!p) {
-				snprintf(why, ZK_CONF_WHY, "a text in quotes has no end, or is too long");
+				snprintf(why, ZK_CONF_WHY, "a quoted string is unterminated, or is too long");
 				return E_BAD;
 			}
 			if (server && word.len > 5 && memcmp(word.p, "user_", 5) == 0)
@@ -569,7 +569,7 @@ int zk_conf_check(struct zk_conf *c, char *why)
 		snprintf(why, ZK_CONF_WHY, "zookeeper-%s-max must not be above 2147483647",
 			 c->conns_per_host > INT32_MAX ? "connections" : "outstanding");
 	else if (c->frame_max < 1024 || c->frame_max > 16u << 20)
-		snprintf(why, ZK_CONF_WHY, "requests of %llu bytes: want 1024 to 16777216",
+		snprintf(why, ZK_CONF_WHY, "a request limit of %llu bytes is invalid: it must be from 1024 to 16777216",
 			 (unsigned long long)c->frame_max);
 	else if (c->secure[0] && (!c->cert[0] || !c->key[0]))
 		snprintf(why, ZK_CONF_WHY, "the TLS port needs zookeeper-tls-certificate and zookeeper-tls-key");
@@ -577,9 +577,9 @@ int zk_conf_check(struct zk_conf *c, char *why)
 		snprintf(why, ZK_CONF_WHY, "the TLS port needs zookeeper-tls-ca, or zookeeper-tls-client-auth none");
 	else if (strcmp(c->client_auth, "none") != 0 && strcmp(c->client_auth, "want") != 0 &&
 		 strcmp(c->client_auth, "need") != 0)
-		snprintf(why, ZK_CONF_WHY, "zookeeper-tls-client-auth wants none, want or need");
+		snprintf(why, ZK_CONF_WHY, "zookeeper-tls-client-auth must be none, want or need");
 	else if (c->super_digest[0] && strncmp(c->super_digest, "super:", 6) != 0)
-		snprintf(why, ZK_CONF_WHY, "zookeeper-super-digest wants super:BASE64");
+		snprintf(why, ZK_CONF_WHY, "zookeeper-super-digest must be super:BASE64");
 	else
 		return OK;
 	return E_BAD;

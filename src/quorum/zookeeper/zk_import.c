@@ -176,10 +176,10 @@ static int newest_snapshot(struct disk *d, const struct zk_import *im, struct co
 		err = read_snapshot(d, im, state, path, &f->v[i], why);
 		if (err == OK || err == E_LIMIT || err == E_VERSION)
 			return err;
-		tell(im, "a snapshot that is not whole is passed over", why);
+		tell(im, "skipping a damaged or incomplete snapshot", why);
 	}
 	if (f->n == 0)
-		snprintf(why, ZK_IMPORT_WHY, "%.300s: there is no snapshot.* of a ZooKeeper in it", dir);
+		snprintf(why, ZK_IMPORT_WHY, "%.300s: it contains no ZooKeeper snapshot.* file", dir);
 	return err;
 }
 
@@ -244,7 +244,7 @@ static int one_file(struct disk *d, const struct zk_import *im, struct coord_imp
 
 	if (parse(name ? name + 1 : im->dir, "snapshot", &f))
 		return read_snapshot(d, im, state, im->dir, &f, why);
-	snprintf(why, ZK_IMPORT_WHY, "%.300s is neither a folder that can be read nor a file snapshot.ZXID", im->dir);
+	snprintf(why, ZK_IMPORT_WHY, "%.300s is neither a directory that can be read nor a file snapshot.ZXID", im->dir);
 	return E_NOENT;
 }
 
@@ -262,8 +262,8 @@ static int both(struct disk *d, struct zk_import *im, struct coord_import *state
 		snprintf(why, ZK_IMPORT_WHY, "%.300s: %s", log_dir, err_text(err));
 	err = err ? err : newest_snapshot(d, im, state, dir, &snaps.snaps, why);
 	if (!err && logs.logs.n == 0) {
-		snprintf(why, ZK_IMPORT_WHY, "%.200s: there is no log.* of a ZooKeeper in it; say where dataLogDir is, "
-			 "or name a snapshot file to take that alone", log_dir);
+		snprintf(why, ZK_IMPORT_WHY, "%.200s: it contains no ZooKeeper log.* file; set --import-zookeeper-logs, "
+			 "or name a snapshot file to import only that file", log_dir);
 		err = E_NOENT;
 	}
 	err = err ? err : read_logs(d, im, state, import_zxid(state), log_dir, &logs.logs, why);
