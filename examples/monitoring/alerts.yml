@@ -124,7 +124,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Compaction falls behind on broker {{ $labels.broker }} of {{ $labels.cluster }}, so its disk fills. Run moldau health."
+          summary: "Compaction falls behind on broker {{ $labels.broker }} of {{ $labels.cluster }}, so its disk is filling up. Run moldau health."
       - alert: MoldauCompactionOverdue
         expr: sum by (cluster, broker) (moldau_problems{code="compaction_overdue"}) > 0
         for: 5m
@@ -143,13 +143,13 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Broker {{ $labels.broker }} of {{ $labels.cluster }} is behind with uploads, so its disk fills. See its log."
+          summary: "Broker {{ $labels.broker }} of {{ $labels.cluster }} is behind with uploads, so its disk is filling up. See its log."
       - alert: MoldauTierWithoutStore
         expr: moldau_tier_partitions_without_store > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Broker {{ $labels.broker }} of {{ $labels.cluster }} does not see the store of its tiered topics. See its log."
+          summary: "Broker {{ $labels.broker }} of {{ $labels.cluster }} cannot find its topics' tiered storage bucket. See its log."
       - alert: MoldauMirrorLagging
         expr: sum by (cluster, mirror) (moldau_mirror_lag) > 100000
         for: 15m

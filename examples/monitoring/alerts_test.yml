@@ -95,7 +95,7 @@ tests:
         alertname: MoldauCompactionBehind
         exp_alerts:
           - exp_labels: {cluster: shop, broker: "1", severity: warning}
-            exp_annotations: {summary: "Compaction falls behind on broker 1 of shop, so its disk fills. Run moldau health."}
+            exp_annotations: {summary: "Compaction falls behind on broker 1 of shop, so its disk is filling up. Run moldau health."}
       - eval_time: 6m
         alertname: MoldauCompactionOverdue
         exp_alerts:
@@ -160,7 +160,7 @@ tests:
         alertname: MoldauTierUploadsBehind
         exp_alerts:
           - exp_labels: {cluster: shop, broker: "1", severity: warning}
-            exp_annotations: {summary: "Broker 1 of shop is behind with uploads, so its disk fills. See its log."}
+            exp_annotations: {summary: "Broker 1 of shop is behind with uploads, so its disk is filling up. See its log."}
   - name: a standby lacks a topic whose name is in use
     interval: 1m
     input_series:

@@ -1,11 +1,11 @@
 # The image of the control plane and of all nodes. Required: none is published.
 image: ""
 imagePullSecrets: []
-# true: "helm install" first checks that there are a storage class and three machines, for which you must be allowed to
+# true: "helm install" first checks for a storage class and three Kubernetes nodes. This needs permission to
 # list Nodes, StorageClasses and PersistentVolumes. auto: it does so if it creates the namespace.
 preflight: auto
 
-# On every object and pod, also those of clusters. A change restarts the nodes of each cluster, one at a time.
+# Added to every object and pod, also in clusters. A change restarts the nodes of each cluster, one at a time.
 commonLabels: {}
 commonAnnotations: {}
 # Merged into the template of every pod, as "kubectl patch" would. Moldau's own container is called "moldau" in each.
@@ -16,14 +16,14 @@ podTemplate: {}
 storageClass: ""
 # The class for each KMS key that a cluster may name in encryptionAtRest. The class must encrypt with that key.
 encryptedStorageClasses: {}
-# The end of the full names of Services, for the certificates.
+# The DNS suffix of Services, for the certificates.
 clusterDomain: cluster.local
-# A node runs where this label has the name of its subnet. "none": anywhere.
+# A node runs where this label's value is the name of its subnet. "none": anywhere.
 zoneLabel: topology.kubernetes.io/zone
 # The user, group and fsGroup of all pods. "none" leaves them to the platform, as OpenShift requires.
 userId: 10001
 
-# Existing Secrets with the keys tls.crt, tls.key and ca.crt. Empty: a job makes one at the first install, and it is kept.
+# Existing Secrets with the keys tls.crt, tls.key and ca.crt. Empty: a job creates each once, at the first install.
 certificates:
   # For the names by which the API is reached.
   apiSecret: ""
@@ -73,9 +73,9 @@ nodes:
   channelTemplate: {}
   # Merged into the spec of each pod before those. Its lists replace Moldau's, and a change restarts nothing.
   podSpec: {}
-  # false: the pod of a machine that does not respond is never removed by force, and its healing waits for you.
+  # false: the pod of a machine that does not respond is never removed by force, so healing waits until you remove it.
   forceDelete: true
-  # true: a ClusterRole lets the control plane read Nodes and PersistentVolumes, to tell what has become of a machine.
+  # true: a ClusterRole lets the control plane read Nodes and PersistentVolumes, to detect deleted machines.
   # Set it with local volumes: the nodes of a deleted machine are then replaced at once.
   # With any volumes, it lets health warn of a state store that is in too few zones.
   readMachines: false
@@ -93,9 +93,9 @@ tieredStorage:
   endpoint: ""
   region: us-east-1
   prefix: ""
-  # An existing Secret whose key "credentials" has the lines aws_access_key_id=... and aws_secret_access_key=...
+  # An existing Secret whose key "credentials" holds the lines aws_access_key_id=... and aws_secret_access_key=...
   credentialsSecret: ""
-  # In its place: a role that trusts the service accounts RELEASE-control and RELEASE-tiered-storage.
+  # Or a role that trusts the service accounts RELEASE-control and RELEASE-tiered-storage.
   webIdentity:
     roleArn: ""
     stsEndpoint: ""
@@ -106,7 +106,7 @@ tieredStorage:
   # Or the instance profile of the machines, which all their pods can use: http://169.254.169.254.
   instanceProfile:
     url: ""
-  # An existing Secret whose key "ca.crt" has the authority of the endpoints. Empty: the public ones.
+  # An existing Secret whose key "ca.crt" contains the CA of the endpoints. Empty: the public CAs.
   caSecret: ""
   # Further rsm.config.* settings of moldau-broker.conf(5).
   settings: {}
@@ -121,9 +121,9 @@ channels:
 
 # Backups of managed clusters, in the bucket of tieredStorage.
 backup:
-  # The interval of new clusters that name none, such as 60000. 0: they have no backups unless they ask for them.
+  # The interval of new clusters that specify none, such as 60000. 0: such clusters are not backed up.
   intervalMs: 0
-  # An existing Secret whose key "backup.key" has the output of "openssl rand -hex 32". Keep a copy outside Kubernetes.
+  # An existing Secret whose key "backup.key" holds the output of "openssl rand -hex 32". Keep a copy outside Kubernetes.
   # Empty: the chart generates the Secret RELEASE-generated-backup-key, and the root access key can also decrypt the
   # copies of the control plane's state.
   keySecret: ""
@@ -134,7 +134,7 @@ privateAccess:
   sourceRanges: []
   # What a broker advertises, such as b-{broker_id}.{cluster}.kafka.example.com. Empty: its load balancer's address.
   hostname: ""
-  # Those that make a load balancer internal. In a value, {hostname} stands for the broker's name.
+  # Annotations that make a load balancer internal. In a value, {hostname} stands for the broker's name.
   annotations: {}
 
 # For clusters with public access.
@@ -159,12 +159,12 @@ networkPolicy:
 # A PodMonitor of the Prometheus Operator, for the brokers of clusters with open monitoring.
 podMonitor:
   enabled: false
-  # Whose names to serve besides Moldau's own: strimzi (with kafka_exporter's), msk, both, or moldau for no others.
+  # Metric names to serve besides Moldau's own: strimzi (with kafka_exporter's), msk, both, or moldau for no others.
   names: [strimzi]
   # The values of the label moldau/cluster. Empty: all, and then those without open monitoring are shown as down.
   clusters: []
   interval: ""
   # A PrometheusRule that pages when all brokers of one of these clusters are down or have no pods.
   alerts: false
-  # Those by which your Prometheus selects monitors and rules.
+  # Labels by which your Prometheus selects monitors and rules.
   labels: {}
