@@ -29,7 +29,7 @@ int letters_list_files(struct channel *ch, json_t *ret_urls)
 
 	if (err != OK || json_array_size(ret_urls) < FILES_MAX)
 		return err;
-	(void)snprintf(ch->why, sizeof ch->why, "%.400s has a million files of dead letters, or more", prefix);
+	(void)snprintf(ch->why, sizeof ch->why, "%.400s contains a million or more dead-letter files", prefix);
 	return E_LIMIT;
 }
 

@@ -174,17 +174,17 @@ static void check_counts(struct redelivery *r)
 		r->complete_from--;
 	if (base->abandoned_letters > 0)
 		(void)snprintf(r->mismatch, sizeof r->mismatch,
-			       "the table was rolled back past %lld letters, whose records may be rows by now",
+			       "the table was rolled back past %lld dead letters, whose records may already be rows",
 			       (long long)base->abandoned_letters);
 	else if (r->letters.n > base->dead_letters)
 		(void)snprintf(r->mismatch, sizeof r->mismatch,
-			       "the bucket has %lld letters, and the table's history only %lld. Move away those from "
-			       "before the table's rollback or creation",
+			       "the bucket has %lld dead letters, but the table's history only %lld. Move those from "
+			       "before the table's rollback or creation elsewhere",
 			       (long long)r->letters.n, (long long)base->dead_letters);
 	else if (r->receipts.n != base->redelivered)
 		(void)snprintf(r->mismatch, sizeof r->mismatch,
-			       "the bucket has %lld letters of the kind redelivered, and the table's history %lld. The "
-			       "table was rolled back, or letters were removed",
+			       "the bucket has %lld dead letters marked as redelivered, but the table's history %lld. "
+			       "The table was rolled back, or dead letters were removed",
 			       (long long)r->receipts.n, (long long)base->redelivered);
 	/* A receipt that does not tell its commit holds its letter back, although the table may lack the row. */
 	if (r->receipts.n > base->redelivered)

@@ -66,8 +66,8 @@ static int check_store(struct channel *ch)
 					  NULL, ch->why);
 		if (err == OK)
 			return status_refuse(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_UNUSABLE,
-					     "the store ignores If-Match or If-None-Match in a put, without which the "
-					     "channel cannot deliver each record once");
+					     "the object store ignores If-Match or If-None-Match in a PUT, and the "
+					     "channel needs them for exactly-once delivery");
 		if (err == E_CONFLICT)
 			err = OK;
 	}

@@ -254,7 +254,7 @@ static void read_resumption(struct reader *r, struct channel_settings *s)
 	if (s->resume_from != RESUME_BY_FACTS)
 		refuse(r, "resume.offsets", "it cannot be used with resume.from");
 	if (!channel_parse_offsets(str_of(s->resume_offsets), NULL, 0))
-		refuse(r, "resume.offsets", "it must be PARTITION:OFFSET, or several of those with commas");
+		refuse(r, "resume.offsets", "it must be PARTITION:OFFSET, or a comma-separated list of them");
 	s->resume_from = RESUME_AT_OFFSETS;
 }
 

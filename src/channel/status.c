@@ -12,59 +12,67 @@
 #define GRACE_MS 5000			/* a leader change or one throttled request is no problem for an operator */
 #define GAP_SHOWN_MS (INT64_C(24) * 3600 * 1000)
 #define LETTERS_SHOWN_MS (INT64_C(3600) * 1000)
-#define HINT_PLAN " It works out where to go on, or else names your choices."
+#define HINT_PLAN " The channel determines where to continue, or lists your choices."
 
 static const struct {
 	const char *code, *hint;
 } problems[] = {
 	[CHANNEL_CLUSTER_UNAVAILABLE] = { "cluster_unavailable",
-		"Check the cluster and its address. The channel goes on by itself when the brokers respond." },
+		"Check the cluster and its address. The channel continues automatically when the brokers respond." },
 	[CHANNEL_TOPIC_MISSING] = { "topic_missing", "Create or restore the topic, or delete the channel." },
 	[CHANNEL_PARTITION_UNREADABLE] = { "partition_unreadable",
-		"See \"moldau health\" of the cluster. The other partitions are still delivered." },
+		"Check the cluster with `moldau health`. The other partitions are still delivered." },
 	[CHANNEL_STORE_UNAVAILABLE] = { "store_unavailable",
 		"Check the bucket and its endpoint. Nothing is lost while the topic keeps its records." },
 	[CHANNEL_CATALOG_UNAVAILABLE] = { "catalog_unavailable",
 		"Check the catalog and its address. Nothing is lost while the topic keeps its records." },
 	[CHANNEL_REGISTRY_UNAVAILABLE] = { "registry_unavailable",
-					   "Check the schema registry. The records wait, and become no dead letters." },
+					   "Check the schema registry. The records wait, and are not dead-lettered." },
 	[CHANNEL_ACCESS_DENIED] = { "access_denied", "Correct the channel's credentials, or grant it this access." },
-	[CHANNEL_START_DELAYED] = { "start_delayed", "The channel starts by itself when that is done." },
+	[CHANNEL_START_DELAYED] = { "start_delayed", "The channel starts automatically when this step is done." },
 	[CHANNEL_SNAPSHOTS_DETACHED] = { "snapshots_detached",
-		"Before any other upkeep, run Spark's expire_snapshots on the table, or give it a tag. The manual's "
+		"Before any other maintenance, run Spark's expire_snapshots on the table, or give it a tag. The "
+		"manual's "
 		"page \"Data of older releases\" has the steps." },
 	[CHANNEL_METADATA_LARGE] = { "metadata_large",
-		"Expire old snapshots with your engine, and do so regularly. Catalogs refuse a table from 20 MB on." },
+		"Expire old snapshots with your engine, and do so regularly. Catalogs reject table metadata of 20 MB "
+		"or more." },
 	[CHANNEL_LETTERS_UNPROTECTED] = { "dead_letters_unprotected",
 		"An engine's remove_orphan_files would delete them. Copy them, and create the channel again with a "
-		"place for dead letters outside the table." },
+		"dead-letter location outside the table." },
 	[CHANNEL_MAINTENANCE_FAILING] = { "maintenance_failing",
 		"Records are still delivered. Turn the maintenance off if the catalog does it, as S3 Tables does." },
 	[CHANNEL_GROUP_UNWRITABLE] = { "group_unwritable",
-		"Records are still delivered. The channel needs Read on its group, which must have no members." },
+		"Records are still delivered. The channel needs the Read ACL on its consumer group, which must have no "
+		"members." },
 	[CHANNEL_OFFSETS_MISSED] = { "offsets_missed",
-		"The dead letters name all such offsets. Keep the records for longer than the channel may lag." },
-	[CHANNEL_DEAD_LETTERS] = { "dead_letters", "Each dead letter has its record and the reason." },
+		"The dead letters list all missed offsets. Set the topic's retention to more than the channel's worst "
+		"lag." },
+	[CHANNEL_DEAD_LETTERS] = { "dead_letters", "Each dead letter contains the record and the reason." },
 	[CHANNEL_VALUES_NOT_STORED] = { "values_not_stored",
-		"Add the field to the schema if that lacks it. Without evolution, add its column to the table too. "
+		"Add the field to the schema if it is missing there. If schema evolution is off, add its column to the "
+		"table too. "
 		"Earlier rows lack these values." },
 	[CHANNEL_COLUMN_BYPASSED] = { "column_bypassed",
-		"Queries of that column miss these rows. Give it the field's name and type, and the channel a schema. "
+		"Queries of that column miss these rows. Give the column the field's name and type, and give the "
+		"channel a schema. "
 		"The manual's page \"The columns of a channel's table\" has the steps." },
 	[CHANNEL_RECORDS_REPEATED] = { "records_repeated",
-		"Readers of the whole prefix get them twice. To continue the earlier channel instead, delete this one "
-		"and its objects, and create it under the earlier name." },
+		"Readers of the entire prefix get these records twice. To continue the earlier channel instead, delete "
+		"this channel and its objects, and create it under the earlier name." },
 	[CHANNEL_TOPIC_REPLACED] = { "topic_replaced", "Resume the channel." HINT_PLAN },
 	[CHANNEL_TOPIC_TRUNCATED] = { "topic_truncated", "Resume the channel." HINT_PLAN },
 	[CHANNEL_DESTINATION_MISSING] = { "destination_missing",
-					  "Bring it back, and the channel goes on by itself. Or resume it." HINT_PLAN },
+					  "Restore the destination, and the channel continues automatically. Or resume "
+					  "the channel." HINT_PLAN },
 	[CHANNEL_DESTINATION_HAS_ROWS] = { "destination_has_rows",
-		"Create the channel again with the group whose offsets the table has. Or resume it." HINT_PLAN },
+		"Create the channel again with the consumer group whose committed offsets match the table. Or resume "
+		"it." HINT_PLAN },
 	[CHANNEL_SCHEMA_UNFIT] = { "schema_unfit",
-		"Change the table so that the schema fits, and the channel goes on by itself. Or resume the channel, "
-		"which makes dead letters of all such records." },
+		"Change the table so that the schema fits, and the channel continues automatically. Or resume the "
+		"channel, which turns all such records into dead letters." },
 	[CHANNEL_DESTINATION_UNUSABLE] = { "destination_unusable",
-					   "Correct that, or create a channel with another destination." },
+					   "Fix the cause, or create a channel with another destination." },
 };
 
 static bool suspends(enum channel_problem problem)

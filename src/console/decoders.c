@@ -152,7 +152,7 @@ bool decoders_submit(struct decoders *decoders, json_t *record, struct decoder_j
 	if (!decoder)
 		return false;
 	if (decoder->jobs == JOBS_MAX) {
-		(void)snprintf(why, SCHEMA_WHY_BYTES, "Too many requests wait to be decoded. Try again.");
+		(void)snprintf(why, SCHEMA_WHY_BYTES, "Too many requests are waiting to be decoded. Try again.");
 		return false;
 	}
 	decoder->jobs++;

@@ -85,7 +85,7 @@ static json_t *get_by_id(struct serde *serde, const json_t *input, char *why)
 	const char *subject = json_string_value(record_get(input, "subject"));
 
 	if (id.number == 0 && !primitive_parse_uuid(str_of(record_text(input, "guid")), id.guid.b)) {
-		(void)snprintf(why, SCHEMA_WHY_BYTES, "That is not the id of a schema.");
+		(void)snprintf(why, SCHEMA_WHY_BYTES, "The schema id is not valid.");
 		return NULL;
 	}
 	json_t *schema = registry_get_schema(serde->registry, id, subject, why);

@@ -168,8 +168,7 @@ static void note_omissions(json_t *gaps, int64_t broker, const struct describe_t
 		json_array_append_new(gaps, json_sprintf("%d of the workers of broker %" PRId64 " did not report.",
 							 r->silent_workers, broker));
 	else if (r->untracked_connections > 0)
-		json_array_append_new(gaps, json_sprintf("Broker %" PRId64 " had no room for the clients of %d "
-							 "connections.",
+		json_array_append_new(gaps, json_sprintf("Broker %" PRId64 " could not track %d connections.",
 							 broker, r->untracked_connections));
 }
 

@@ -138,7 +138,7 @@ bool call_authorize(struct registry_call *call, enum acl_operation operation, co
 	if (registry_allows(&call->caller, operation, subject))
 		return true;
 	return registry_call_fail(call, REGISTRY_FORBIDDEN,
-				  "The user is denied this. It needs an ACL that allows %s on the topic '%.*s'.",
+				  "Access denied. The user needs an ACL that allows %s on the topic '%.*s'.",
 				  names[operation], (int)topic.len, topic.p);
 }
 

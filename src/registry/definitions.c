@@ -70,7 +70,8 @@ static bool resolve_content(struct registry_call *call, const struct registry_co
 		return true;
 	if (!r.missing)
 		return registry_call_fail(call, REGISTRY_TOO_LARGE,
-					  "A schema can have %d direct and indirect references, and %d MiB with them.",
+					  "A schema can have at most %d direct and indirect references, and at most %d "
+					  "MiB including them.",
 					  SCHEMA_REFERENCES_MAX, SCHEMA_TOTAL_BYTES_MAX >> 20);
 	return registry_call_fail(call, REGISTRY_INVALID_SCHEMA,
 				  "Invalid schema: the indirect reference '%s' names a version that is gone.",
@@ -119,7 +120,7 @@ static bool read_references(struct registry_call *call, struct proposal *proposa
 	proposal->given.references = registry_copy_references(given);
 	if (!proposal->given.references)
 		return registry_call_fail(call, REGISTRY_INVALID_SCHEMA,
-					  "Invalid schema: references is a list of objects with name, subject and "
+					  "Invalid schema: references must be a list of objects with name, subject and "
 					  "version.");
 	for (size_t i = 0; i < json_array_size(proposal->given.references); i++)
 		if (!check_reference(call, json_array_get(proposal->given.references, i)))
@@ -153,7 +154,9 @@ bool proposal_read(struct registry_call *call, struct proposal *ret)
 				  .normalizes = call_flag(call, "normalize") || settings_normalize(call) };
 	if (member)
 		return registry_call_fail(call, REGISTRY_INVALID_RULES,
-					  "This registry has no rule sets, metadata or tags. Remove %s.", member);
+					  "This registry does not support rule sets, metadata or tags. Remove "
+					  "%s.",
+					  member);
 	if (ret->given.text.len <= 0)
 		return registry_call_fail(call, REGISTRY_INVALID_SCHEMA,
 					  "Empty schema: send its text as the JSON string \"schema\".");
@@ -297,7 +300,7 @@ json_t *definition_format(struct registry_call *call, const struct registry_sche
 
 	/* Clients would get a schema that they cannot parse by itself. */
 	if (str_is_nocase(str_of(format), "resolved") && schema->content.references) {
-		registry_call_fail(call, REGISTRY_NOT_PERMITTED, "This registry does not have format=resolved.");
+		registry_call_fail(call, REGISTRY_NOT_PERMITTED, "This registry does not support format=resolved.");
 		return NULL;
 	}
 	if (!str_is_nocase(str_of(format), "serialized") || strcmp(schema->content.type, "PROTOBUF") != 0)

@@ -165,7 +165,7 @@ void route_list_schemas(struct registry_call *call)
 	mem_free((void *)subjects);
 	call_respond(call, page.entries);
 	if (bytes > PAGE_BYTES_MAX)
-		registry_call_fail(call, REGISTRY_TOO_LARGE, "These schemas have more than %d MiB. Set a lower limit.",
+		registry_call_fail(call, REGISTRY_TOO_LARGE, "These schemas total more than %d MiB. Set a lower limit.",
 				   PAGE_BYTES_MAX >> 20);
 }
 
@@ -253,7 +253,8 @@ static bool check_schema_access(struct registry_call *call, const struct registr
 	if (registry_allows_schema(&call->caller, call->view.state, schema))
 		return true;
 	return registry_call_fail(call, REGISTRY_FORBIDDEN,
-				  "The user is denied schema %d. It needs an ACL that allows Read on a topic whose "
+				  "Access to schema %d is denied. The user needs an ACL that allows Read on a topic "
+				  "whose "
 				  "subject has that schema.",
 				  schema->id);
 }

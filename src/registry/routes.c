@@ -94,7 +94,7 @@ static bool read_subject(struct registry_call *call, struct str encoded)
 
 	if (!name || !name[0] || strlen(name) > REGISTRY_SUBJECT_BYTES_MAX || has_control_character(name))
 		return registry_call_fail(call, REGISTRY_INVALID_SUBJECT,
-					  "A subject is 1 to %d bytes of UTF-8 without control characters.",
+					  "A subject must be 1 to %d bytes of UTF-8 without control characters.",
 					  REGISTRY_SUBJECT_BYTES_MAX);
 	if (registry_is_in_context(name))
 		return registry_call_fail(call, REGISTRY_INVALID_SUBJECT,

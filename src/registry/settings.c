@@ -117,10 +117,11 @@ static bool check_config(struct registry_call *call, const json_t *level, const 
 	const char *unsupported = call_find_member(call->body, unsupported_settings);
 
 	if (unsupported)
-		return registry_call_fail(call, REGISTRY_NOT_PERMITTED, "This registry does not have the setting %s.",
+		return registry_call_fail(call, REGISTRY_NOT_PERMITTED,
+					  "This registry does not support the setting %s.",
 					  unsupported);
 	if (normalize && !json_is_boolean(normalize))
-		return registry_call_fail(call, REGISTRY_BAD_REQUEST, "normalize is true or false.");
+		return registry_call_fail(call, REGISTRY_BAD_REQUEST, "normalize must be true or false.");
 	if (find_level(level) || (!level && normalize))
 		return true;
 	return registry_call_fail(call, REGISTRY_INVALID_LEVEL,

@@ -102,7 +102,9 @@ static bool start_process(struct converter *converter, char *why)
 	if (converter->process.pid != 0)
 		return true;
 	if (!spawn_find_program(PROGRAM, SBINDIR, path, sizeof path)) {
-		(void)snprintf(why, SCHEMA_WHY_BYTES, PROGRAM " is neither beside this program nor in %s", SBINDIR);
+		(void)snprintf(why, SCHEMA_WHY_BYTES, PROGRAM " is neither in this program's directory nor in "
+							      "%s",
+			       SBINDIR);
 		return false;
 	}
 	if (!helper_os_start(path, RESPONSE_TIMEOUT_S, &converter->process)) {

@@ -129,7 +129,7 @@ static const char *parse_settings(const struct registry_settings *settings, stru
 	}
 	if (settings->token && (settings->user || !has_only(settings->token, UNRESERVED "+/=")))
 		return settings->user ? "the registry takes a user or a token, not both" :
-					"the registry's token holds a character that no bearer token has";
+					"the registry's token contains a character that is not valid in a bearer token";
 	ret->authorization = settings->user || settings->token ? format_authorization(settings) : NULL;
 	return NULL;
 }
@@ -590,7 +590,7 @@ json_t *registry_check(struct registry *registry, const char *subject, const jso
 		result = json_pack("{s:O, s:o}", "compatible", verdict, "reasons",
 				   reasons ? keep_elements(json_incref(reasons), JSON_STRING) : json_array());
 	else
-		(void)snprintf(why, SCHEMA_WHY_BYTES, "the registry's response has no verdict");
+		(void)snprintf(why, SCHEMA_WHY_BYTES, "the registry's response has no compatibility result");
 	json_decref(body);
 	return result;
 }

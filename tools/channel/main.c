@@ -240,7 +240,7 @@ static void read_client_settings(const char *file, const struct properties *prop
 	}
 	client_config_apply(ret);
 	if (!ret->bootstrap || !kafka_bootstrap_check(str_of(ret->bootstrap), &invalid))
-		refuse(file, "bootstrap.servers: it must be HOST:PORT, or several of those with commas");
+		refuse(file, "bootstrap.servers: it must be HOST:PORT, or a comma-separated list of them");
 }
 
 static void open_start_ports(const char *file, const struct properties *properties,

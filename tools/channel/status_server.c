@@ -108,8 +108,8 @@ static void end_if_hung(void)
 	pthread_mutex_unlock(&server.lock);
 	if (!hangs)
 		return;
-	log_os("channel", LOG_OS_ERROR, "the channel has not returned from a request for half an hour, and ends", NULL,
-	       "Its next process goes on from the last commit.");
+	log_os("channel", LOG_OS_ERROR, "the channel has not returned from a request for half an hour, and exits", NULL,
+	       "Its next process continues from the last commit.");
 	_exit(1);
 }
 

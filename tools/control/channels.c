@@ -9,6 +9,7 @@
 #include "json/record.h"
 #include "tools/command.h"
 #include "tools/profile/profile_file.h"
+#include "tools/suggest.h"
 
 #define POLL_INTERVAL_MS 100
 #define CLUSTER_MARK ":cluster/"
@@ -26,7 +27,7 @@ static int find_dev_cluster(struct channels_command *cmd)
 	json_decref(response);
 	if (status != CLI_OK || cmd->cluster_arn)
 		return status;
-	cli_error("--cluster is missing", NULL, "\"moldau clusters list\" shows the clusters.");
+	cli_error("--cluster is missing", NULL, "`moldau clusters list` shows the clusters.");
 	return CLI_USAGE;
 }
 
@@ -147,7 +148,7 @@ static int fetch_channel(const struct channels_command *cmd, json_t **ret)
 
 static int report_missing(const struct channels_command *cmd)
 {
-	cli_error("there is no such channel", cmd->name, "\"moldau channels list\" shows those of a cluster.");
+	cli_error("there is no such channel", cmd->name, "`moldau channels list` shows the cluster's channels.");
 	return CLI_FAILED;
 }
 
@@ -185,9 +186,9 @@ static void show_progress(struct progress *progress, const json_t *channel)
 	snprintf(line + strlen(line), sizeof line - strlen(line), "%s", record_text(problem, "message"));
 	if (!is_due && (!problem || strcmp(line, progress->line) == 0))
 		return;
-	printable_line(stderr, "  %s", line);
+	suggest_line(stderr, "  %s", line);
 	if (record_text(problem, "hint")[0] && strcmp(line, progress->line) != 0)
-		printable_line(stderr, "  %s", record_text(problem, "hint"));
+		suggest_line(stderr, "  %s", record_text(problem, "hint"));
 	memcpy(progress->line, line, sizeof line);
 	progress->shown = time(NULL);
 }
@@ -205,9 +206,9 @@ static int wait_while(const struct channels_command *cmd, bool (*holds)(const js
 		json_decref(*ret);
 		*ret = NULL;
 		if (time(NULL) > deadline) {
-			cli_error("the channel has not got there in time, and keeps trying",
+			cli_error("timed out waiting for the channel, which keeps trying",
 				  progress.line[0] ? progress.line : state,
-				  "Follow it with \"moldau channels describe\", or run the command again.");
+				  "Follow its progress with `moldau channels describe NAME`.");
 			return CLI_FAILED;
 		}
 		poll(NULL, 0, POLL_INTERVAL_MS);
@@ -244,7 +245,7 @@ static int follow_change(const struct channels_command *cmd, const char *state)
 		return report_missing(cmd);
 	show_channel(cmd, channel);
 	if (waits && !is_delivering(channel)) {
-		cli_error("the channel does not deliver", record_text(channel, "stateInfo.message"), NULL);
+		cli_error("the channel is not delivering", record_text(channel, "stateInfo.message"), NULL);
 		status = CLI_FAILED;
 	}
 	json_decref(channel);
@@ -288,7 +289,7 @@ static int create_and_follow(const struct channels_command *cmd, json_t *request
 
 	if (status == CLI_OK && !response) {
 		cli_error("there is no such topic", cli_value(cmd->cli, "topic", ""),
-			  "Create it with \"moldau topics create\", or check --cluster.");
+			  "Create it with `moldau topics create NAME`, or check --cluster.");
 		return CLI_FAILED;
 	}
 	struct channels_command created = *cmd;
@@ -311,7 +312,8 @@ static int ensure_channel(const struct channels_command *cmd, json_t *request, c
 	}
 	if (!channels_matches_request(existing, request)) {
 		cli_error("a channel of this name exists with other settings", cmd->name,
-			  "Choose another name, or use \"moldau channels update\" or \"moldau channels delete\".");
+			  "Choose another name, or use `moldau channels update NAME` or `moldau channels delete "
+			  "NAME`.");
 		return CLI_FAILED;
 	}
 	printable_line(stderr, "the channel %s exists already", cmd->name);
@@ -404,7 +406,7 @@ static int preview_resumption(const struct channels_command *cmd, json_t *channe
 		show_channel(cmd, channel);
 	if (strcmp(record_text(channel, "moldau.problem.code"), "SUSPENDED_BY_OPERATOR") == 0) {
 		cli_error("nothing was checked, since a channel that an operator has suspended does not run", NULL,
-			  "Resume it. If its topic or table needs a decision, it stops again and has a plan.");
+			  "Resume it. If its topic or table needs a decision, it stops again and shows a plan.");
 		return CLI_FAILED;
 	}
 	if (!record_text(channel, "moldau.status.resume_token")[0]) {
@@ -422,7 +424,7 @@ static int resume_as_planned(const struct channels_command *cmd, json_t *request
 	if (plan)
 		channels_print_plan(plan, cli_json(cmd->cli) ? stderr : stdout);
 	if (plan && json_object_size(request) > 0)
-		fputs("That is the plan without your options.\n", stderr);
+		fputs("The plan above does not take your options into account.\n", stderr);
 	if (cli_has(cmd->cli, "dry-run"))
 		status = preview_resumption(cmd, channel, plan);
 	else if ((status = change_channel(cmd, "PUT", "/resume", json_incref(request))) == CLI_OK)
@@ -432,7 +434,9 @@ static int resume_as_planned(const struct channels_command *cmd, json_t *request
 	if (status != CLI_OK)
 		channels_print_choices(plan);
 	else if (record_int(plan, "unknown") > 0)
-		fputs("The records that were not known are handled as you have said. That was not checked.\n", stderr);
+		fputs("Records with an unknown delivery state are handled as you specified. Your choice was not "
+		      "checked.\n",
+		      stderr);
 	return status;
 }
 
@@ -478,7 +482,7 @@ static int report_redelivery(const struct channels_command *cmd, json_t *channel
 	if (!refusal[0])
 		return CLI_OK;
 	cli_error("some dead letters were not delivered", refusal,
-		  "With --allow-duplicates, the channel also delivers letters that may be rows already.");
+		  "With --allow-duplicates, the channel also delivers dead letters that may already be rows.");
 	return CLI_FAILED;
 }
 
@@ -511,7 +515,7 @@ static int delete_channel(const struct channels_command *cmd)
 					 "status", waits ? "DELETED" : "DELETING"),
 			       JSON_INDENT(2));
 	else if (status == CLI_OK)
-		printable_line(stdout, "%s channel %s; what it has delivered stays", waits ? "deleted" : "deleting",
+		printable_line(stdout, "%s channel %s; the delivered data stays", waits ? "deleted" : "deleting",
 			       cmd->name);
 	return status;
 }
@@ -608,7 +612,7 @@ static const struct cli_verb verbs[] = {
 	{ "create", 1, 1, "NAME", "create a channel" },
 	{ "list", 0, 0, "", "list channels" },
 	{ "describe", 1, 1, "NAME", "show a channel's settings, progress and problems" },
-	{ "update", 1, 1, "NAME", "change a channel's settings" },
+	{ "update", 1, 1, "NAME", "change a channel's freshness or credentials" },
 	{ "suspend", 1, 1, "NAME", "pause delivery" },
 	{ "resume", 1, 1, "NAME", "continue delivery" },
 	{ "redeliver", 1, 1, "NAME", "deliver the channel's dead-letter records again" },
@@ -655,6 +659,9 @@ const struct cli_command cmd_channels = {
 	.examples =
 		"  moldau channels create orders-lake --cluster shop --topic orders \\\n      --iceberg http://catalog:8181 --table sales.orders\n"
 		"  moldau channels create archive --cluster shop --topic orders --s3 s3://archive/orders\n"
-		"  moldau channels list --cluster shop\n",
+		"  moldau channels list --cluster shop\n"
+		"  moldau channels update archive --cluster shop --freshness 300\n"
+		"  moldau channels resume archive --cluster shop --dry-run\n"
+		"  moldau channels redeliver orders-lake --cluster shop\n",
 	.run = run_channels_command,
 };

@@ -8,6 +8,7 @@
 #include "iam_command.h"
 #include "schema/schema_file.h"
 #include "tools/profile/aws_settings.h"
+#include "tools/suggest.h"
 
 #define FRESHNESS_S_DEFAULT 60
 #define FRESHNESS_S_MAX 900
@@ -106,8 +107,8 @@ static void add_key(const struct cli *c, const struct aws_settings *aws, const c
 	const char *secret = cli_value(c, "s3-secret-key", cli_variable("MOLDAU_S3_SECRET_KEY"));
 
 	if (!key != !secret)
-		refuse("--s3-access-key and --s3-secret-key go together", NULL,
-		       "The variables MOLDAU_S3_ACCESS_KEY and MOLDAU_S3_SECRET_KEY can stand for them.");
+		refuse("--s3-access-key and --s3-secret-key must be given together", NULL,
+		       "The variables MOLDAU_S3_ACCESS_KEY and MOLDAU_S3_SECRET_KEY can be used instead.");
 	if (key && !cli_has(c, "s3-profile")) {
 		set_text(storage, "accessKeyId", key);
 		set_text(storage, "secretAccessKey", secret);
@@ -124,8 +125,8 @@ static void add_key(const struct cli *c, const struct aws_settings *aws, const c
 				       "--s3-profile or --s3-access-key chooses another",
 			       aws->access_key, cli_has(c, "iceberg") ? ", or the catalog's if it refuses that" : "");
 	if (aws->session_token[0])
-		fputs("note: the bucket's key is temporary; replace it with \"moldau channels update\" in time\n",
-		      stderr);
+		suggest_line(stderr, "note: the bucket's key is temporary; replace it with "
+				     "`moldau channels update NAME` before it expires");
 }
 
 /* NULL if no endpoint is known. current: what the channel has, or NULL for a new one. */
@@ -416,7 +417,7 @@ json_t *channels_build_update_request(const struct channels_command *cmd, const 
 	if (find_given(c, login_options))
 		json_object_set_new(extension, "catalog", build_catalog_update(c, catalog));
 	else
-		refuse_given(c, with_login, "needs the catalog's login as well");
+		refuse_given(c, with_login, "needs the catalog's credentials as well");
 	if (json_object_size(extension) > 0)
 		json_object_set(request, "moldau", extension);
 	json_decref(extension);

@@ -4,6 +4,7 @@
 #include "channels.h"
 #include "control/channels/request.h"
 #include "tools/backup/session.h"
+#include "tools/suggest.h"
 
 #define FIGURE_BYTES 32
 #define CONDITION_CHARS "ABDENORTWabcdefghijklmnopqrstuvwxyz0123456789_(),<=> "
@@ -81,16 +82,22 @@ static json_t *describe_values(const json_t *channel)
 	return json_string(strcmp(converter, "JSON") == 0 ? "raw, and must be JSON" : "raw, and must be UTF-8");
 }
 
+static void print_hint(const json_t *problem)
+{
+	if (record_text(problem, "hint")[0])
+		suggest_line(stdout, "%-13s %s", "", record_text(problem, "hint"));
+}
+
 static void print_problems(const json_t *channel)
 {
 	const json_t *first = record_get(channel, "moldau.problem");
 	const json_t *all = record_get(channel, "moldau.status.problems");
 
 	print_line("problem", record_text(first, "message"));
-	print_line("", record_text(first, "hint"));
+	print_hint(first);
 	for (size_t i = 1; i < json_array_size(all); i++) {
 		print_line("problem", record_text(json_array_get(all, i), "message"));
-		print_line("", record_text(json_array_get(all, i), "hint"));
+		print_hint(json_array_get(all, i));
 	}
 }
 
@@ -163,7 +170,7 @@ void channels_print_plan(const json_t *plan, FILE *out)
 	}
 	printable_line(out, "%s", record_text(plan, "basis"));
 	cli_table_print(table, out);
-	fprintf(out, "Offsets in all: %lld delivered, %lld not known, %lld to add, %lld undone.\n\n",
+	fprintf(out, "Total records: %lld delivered, %lld not known, %lld to add, %lld undone.\n\n",
 		(long long)record_int(plan, "present"), (long long)record_int(plan, "unknown"),
 		(long long)record_int(plan, "added"), (long long)record_int(plan, "undone"));
 	fflush(out);
@@ -173,10 +180,10 @@ void channels_print_choices(const json_t *plan)
 {
 	if (record_int(plan, "unknown") == 0)
 		return;
-	fputs("The facts do not decide where the channel goes on. Choose one of these:\n"
-	      "  --allow-duplicates     delivers the records that are not known, and skips none\n"
-	      "  --allow-gaps           skips them, and doubles none\n"
-	      "  --offsets 0:120,1:97   goes on at these offsets, which you know to be the first new ones\n"
-	      "  --from TIME            the same by the records' timestamps, if those rise with the offsets\n",
+	fputs("The channel cannot determine where to continue. Choose one of these:\n"
+	      "  --allow-duplicates     delivers the records whose delivery is unknown, and skips none\n"
+	      "  --allow-gaps           skips them, and duplicates none\n"
+	      "  --offsets 0:120,1:97   continues at these offsets, which you know to be the first new ones\n"
+	      "  --from TIME            the same by record timestamp, if timestamps increase with the offsets\n",
 	      stderr);
 }

@@ -282,7 +282,7 @@ static int ensure_column(struct evolution *e, json_t *columns, const json_t *fie
 	json_t *chosen = choose_name(columns, fields, name, depth == 0);
 
 	if (!chosen)
-		return refuse(e, "other columns have both names that this field could get: ", name);
+		return refuse(e, "both possible column names for this field are already in use: ", name);
 	*ret = json_pack("{s:i, s:o, s:b}", "id", ++e->table->last_id, "name", chosen, "required", false);
 	json_array_append_new(columns, *ret);
 	return OK;

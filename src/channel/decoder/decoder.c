@@ -180,7 +180,7 @@ static void explain_missing_schema(struct schema_id id, char *why)
 
 	primitive_format_uuid(id.guid.b, guid);
 	if (schema_id_is_zero(id))
-		(void)snprintf(why, CHANNEL_WHY_BYTES, "it names no schema, before its data or in a header");
+		(void)snprintf(why, CHANNEL_WHY_BYTES, "it has no schema id, either before its data or in a header");
 	else if (id.number != 0)
 		(void)snprintf(why, CHANNEL_WHY_BYTES, "the registry has no schema %d, or not its references",
 			       id.number);

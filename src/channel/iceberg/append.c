@@ -220,7 +220,7 @@ static int send_commit(struct channel *ch, struct append *append)
 	err = table_adopt(ch, metadata);
 	if (err == OK && find_outcome(ch) == E_AGAIN)
 		return status_refuse(ch, CONCERN_COMMIT, CHANNEL_CATALOG_UNAVAILABLE,
-				     "the catalog has accepted a commit, and the table does not show it");
+				     "the catalog accepted a commit, but the table does not show it");
 	return err;
 }
 

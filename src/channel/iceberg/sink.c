@@ -226,7 +226,7 @@ int table_check_sink(struct channel *ch, const char *group)
 
 	if (other[0])
 		err = status_refuse(ch, CONCERN_START, CHANNEL_START_DELAYED,
-				    "the sink's control topic is %s, and not %s. Name it in the channel's settings",
+				    "the sink's control topic is %s, not %s. Set it in the channel's settings",
 				    other, ch->settings->control_topic);
 	/* An engine may have expired the sink's snapshots. None of its files is then known to be in the table. */
 	else if (has_sink || str_has_prefix(str_of(group), STR(CONNECT_GROUP_PREFIX)))

@@ -18,8 +18,8 @@
 #define RESPONSE_BYTES_MAX (8u << 20)	/* of all but an object */
 #define OPTION_BYTES_MAX 256
 #define PATH_BYTES (3 * OBJECT_URL_BYTES)
-#define HINT_REACH "Check storage.s3.endpoint.url, and that the store can be reached."
-#define HINT_TRUST "Name the store's CA in storage.s3.ca.file."
+#define HINT_REACH "Check storage.s3.endpoint.url, and that the object store can be reached."
+#define HINT_TRUST "Set the object store's CA in storage.s3.ca.file."
 #define HINT_API "Check that storage.s3.endpoint.url is the S3 API."
 
 struct remote_buckets {

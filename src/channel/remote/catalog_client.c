@@ -22,7 +22,7 @@
 #define SHA256_BYTES 32
 #define HINT_REACH "Check iceberg.catalog.url, and that the catalog can be reached."
 #define HINT_PATH "Check iceberg.catalog.url and iceberg.warehouse."
-#define HINT_TRUST "Name the server's CA in iceberg.ca.location."
+#define HINT_TRUST "Set the server's CA in iceberg.ca.location."
 #define HINT_OAUTH "Check iceberg.oauth.credential, iceberg.oauth.scope and iceberg.oauth.url."
 
 /* ---- the settings ---- */

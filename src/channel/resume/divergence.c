@@ -240,10 +240,10 @@ static const char *name_basis(const struct plan *plan)
 	if (!is_decided && plan->revives_records)
 		return "The restore has brought back records whose rows may have been deleted after an earlier one.";
 	if (!is_decided)
-		return "The topic has records from before its change, and nothing says where those end.";
+		return "The topic contains records from before it changed, and it is unknown where they end.";
 	if (plan->ranges[0].restored_end >= 0)
-		return "The restore point's end offsets say which records are new.";
-	return "The leaders' epochs say which records are new.";
+		return "The restore point's end offsets show which records are new.";
+	return "The leader epochs show which records are new.";
 }
 
 int divergence_find(struct channel *ch, const struct group_view *group, struct plan *plan)

@@ -95,10 +95,11 @@ static void find_bounds(const struct channel *ch, const struct stored *stored, s
 	bool knows_most = most->number > 0 && uuid_eq(&most->topic_id, &ch->topic.id);
 
 	if (!ch->settings->is_iceberg) {
-		plan->basis = "The bucket has objects, and nothing says which of the topic's records are in them.";
+		plan->basis = "The bucket contains objects, and it is unknown which of the topic's records are in "
+			      "them.";
 		return;
 	}
-	plan->basis = "The table has rows, and nothing says which of the topic's records are among them.";
+	plan->basis = "The table contains rows, and it is unknown which of the topic's records are among them.";
 	/* A connector may have got further than the channel. */
 	if (!knows_most || stored->others.sink_group[0])
 		return;
@@ -120,7 +121,7 @@ static void find_bounds(const struct channel *ch, const struct stored *stored, s
 	}
 	plan->assumes_high = stored->was_replaced && least->number == 0;
 	if (least->number == most->number)
-		plan->basis = "The table's snapshots say which records it has.";
+		plan->basis = "The table's snapshots show which records it contains.";
 	else if (plan->assumes_high)
 		plan->basis = "Rows that the new table lacks count as deleted, and are not delivered again.";
 	else if (stored->was_replaced)
@@ -140,7 +141,8 @@ static int make_plan(struct channel *ch, const struct stored *stored, struct pla
 	if (has_rows && !mutant(REFILLS_REPLACED_TABLE))
 		find_bounds(ch, stored, ret);
 	else
-		plan_make_new_start(ret, "The destination is empty, so it gets all that the topic still has.");
+		plan_make_new_start(ret, "The destination is empty, so it gets every record that is still in the "
+					 "topic.");
 	return OK;
 }
 
@@ -167,7 +169,7 @@ static int suspend(struct channel *ch, const struct stored *stored)
 	if (stored->most.number > 0)
 		message = "the table was rolled back to a snapshot without the channel's progress";
 	if (!ch->settings->is_iceberg)
-		message = "the object that has the channel's progress was deleted";
+		message = "the object that stores the channel's progress was deleted";
 	return status_refuse(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_MISSING, "%s", message);
 }
 

@@ -242,7 +242,7 @@ static int ask_operator(struct channel *ch, const struct other_group *group)
 	if (is_decided) {
 		status_clear(ch, CONCERN_START);
 		move_to_group(group, &plan);
-		plan.basis = "The offsets of the connector's group say which records are new.";
+		plan.basis = "The committed offsets of the connector's group show which records are new.";
 	}
 	/* Without the last commit's number, a rollback of the table would make an earlier choice valid again. */
 	(void)snprintf(token, sizeof token, "%s-%lld-%lld", ch->base.delivery, (long long)ch->last_number,

@@ -89,7 +89,7 @@ export function openRestoreDialog({ backupId, clusterName, clone = false }) {
     title: clone ? 'Clone from the backup' : 'Restore a cluster',
     action: clone ? 'Clone' : 'Restore',
     body: () => [
-      timeField('As it was at', values, 'at', {}, 'The last point up to this time is taken. Empty: the newest.'),
+      timeField('Point in time', values, 'at', {}, 'Uses the last restore point up to then. Default: newest.'),
       loaded(reading(), contentsView),
       field(
         'Name of the new cluster',
@@ -97,7 +97,7 @@ export function openRestoreDialog({ backupId, clusterName, clone = false }) {
         'It gets the size and the settings of the original, and new addresses.',
       ),
       (values.withoutUsers || reading().data?.state === 'FAILED') &&
-        checkbox(values, 'withoutUsers', 'Without users', 'Only they need the key of the backup.'),
+        checkbox(values, 'withoutUsers', 'Without users', 'Only users need the backup key.'),
       hasFaults() && checkbox(values, 'acceptLoss', 'Accept the loss', 'All other records are restored.'),
     ],
     ready: () => reading().data?.state === 'READ' && (values.acceptLoss || !hasFaults()),

@@ -10,7 +10,7 @@ import { openRebalancingDialog } from './updates.js';
 
 const TONES = { OFF: 'idle', BALANCED: 'good', UNEVEN: 'bad' };
 const MEASURING = 'Rates need two measurements. While rebalancing is off, brokers are measured only for this page.';
-const NO_MOVES = 'Moves that even out the load are listed here. Those of scaling are in its operation, under Activity.';
+const NO_MOVES = 'Moves that balance the load are listed here. Moves caused by scaling are under Activity.';
 
 /** A figure, with a bar that compares it with the other brokers'. */
 function loadColumn(title, brokers, member, format) {
@@ -86,7 +86,7 @@ function rulesCard(cluster, rules) {
     'Rules',
     m(
       '.card-body',
-      m('p', `Replicas are copied ${hours}, if the load of whole days calls for it.`),
+      m('p', `Replicas are copied ${hours}, if the load over full days requires it.`),
       m('p', 'Excluded topics: ', m('span.mono.breakable', rules.excludedTopics.join(', ') || 'none')),
       m('p.hint', 'To move one partition yourself, open the Partitions tab of its topic.'),
     ),

@@ -34,13 +34,13 @@ function openSuspendDialog({ channelName, path }) {
 const planView = ({ basis, present, unknown, added, undone }) =>
   m(
     'p[data-plan]',
-    `${basis} Offsets in all: ${number(present)} delivered, ${number(unknown)} not known, `,
+    `${basis} Total records: ${number(present)} delivered, ${number(unknown)} not known, `,
     `${number(added)} to add, ${number(undone)} undone.`,
   );
 
 const choicesView = (values) => [
-  checkbox(values, 'allowDuplicates', 'Allow duplicates', 'Delivers the records that are not known, and skips none.'),
-  checkbox(values, 'allowGaps', 'Allow gaps', 'Skips those records, and doubles none.'),
+  checkbox(values, 'allowDuplicates', 'Allow duplicates', 'Delivers records of unknown delivery, and skips none.'),
+  checkbox(values, 'allowGaps', 'Allow gaps', 'Skips those records, and duplicates none.'),
 ];
 
 function openResumeDialog({ channelName, path, moldau }) {
@@ -53,7 +53,7 @@ function openResumeDialog({ channelName, path, moldau }) {
     body: () => [
       moldau.problem && problemView(moldau.problem),
       plan && planView(plan),
-      !keepsPosition && field('Go on from', select(values, 'from', STARTS)),
+      !keepsPosition && field('Continue from', select(values, 'from', STARTS)),
       plan?.unknown > 0 && choicesView(values),
     ],
     submit: async () => {
@@ -65,7 +65,7 @@ function openResumeDialog({ channelName, path, moldau }) {
 }
 
 const confirmChannelDeletion = ({ channelName, path }) =>
-  confirmDeletion('channel', channelName, 'Delivery stops. What the channel has delivered stays.', async () => {
+  confirmDeletion('channel', channelName, 'Delivery stops. The delivered data stays.', async () => {
     await msk('DELETE', path);
   });
 

@@ -108,7 +108,7 @@ async function takeRestorePoint(cluster, topic) {
   const attempt = async () => {
     const response = await repeatable(call(cluster, 'TakeRestorePoint', { topic, round }));
     round = response.round;
-    if (!response.is_done) throw transient('The backup has not completed one in time.');
+    if (!response.is_done) throw transient('The backup did not complete a restore point in time.');
     return response.point_ms;
   };
   try {
@@ -137,7 +137,7 @@ async function emptyTopic(cluster, topic, known, skipsRestorePoint) {
     reloadRecords();
   }
   const held = heldByTransactions(plan);
-  const point = pointMs > 0 ? ` The restore point of ${timestamp(pointMs)} has its records.` : '';
+  const point = pointMs > 0 ? ` The restore point of ${timestamp(pointMs)} contains its records.` : '';
   if (held.length === 0) return `Emptied the topic ${topic}.${point}`;
   throw new Error(
     'Deleted the older records, but the topic is not empty: a transaction is open in ' +

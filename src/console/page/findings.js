@@ -94,7 +94,7 @@ function openSkipDialog(cluster, currentGroup, { topic, partition, record_offset
     action: 'Skip record',
     danger: true,
     body: () => [
-      m('p', `The group will go on after this record of partition ${partition} of ${topic}. It stays in the topic.`),
+      m('p', `The group will continue after this record of partition ${partition} of ${topic}. It stays in the topic.`),
       loaded(record(), ({ key, value }) =>
         facts([
           ['Key', preview(key)],
@@ -126,7 +126,7 @@ function recordActions(cluster, currentGroup, finding) {
 
 function explainLimit(ms) {
   if (ms > 0) return duration(ms);
-  return ms < 0 ? 'No delay is a warning.' : 'The default rules apply.';
+  return ms < 0 ? 'Delays never cause a warning.' : 'The default rules apply.';
 }
 
 /** `name` is that of a group, or with `isOfTopic` of a topic. Without a suggestion, the field has the present limit. */

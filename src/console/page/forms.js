@@ -4,7 +4,7 @@ import { timeZone } from './format.js';
 import { refresh } from './state.js';
 import { button, notice, outdatedView, toast } from './ui.js';
 
-const MAY_BE_DONE = ' The change may have been made all the same.';
+const MAY_BE_DONE = ' The change may have been made anyway.';
 
 export const field = (title, control, hint) =>
   m('label.field', m('span.field-title', title), control, hint && m('span.hint', hint));

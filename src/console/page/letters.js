@@ -15,7 +15,7 @@ const CONNECT_PREFIX = 'connect-';
 const SPRING_SUFFIXES = ['-dlt', '.DLT'];
 const RESEND_BYTES = 256 << 10;
 const CLOCK_SKEW_MS = 60000;
-const NONE_OF_SHARE_GROUP = 'A record gets one when it is rejected or reaches the delivery limit.';
+const NONE_OF_SHARE_GROUP = 'A record is dead-lettered when it is rejected or reaches the delivery limit.';
 const NONE_OF_APPLICATION = "No record of this topic has Spring's or Kafka Connect's headers for this group.";
 const REASONS = new Map([
   ['Offset rejected by client.', 'Rejected'],
@@ -115,7 +115,7 @@ async function loadFailedRecord(cluster, topic, { record, source, topicId, hasCo
   const isOfOtherTopic = topicId
     ? topics[0]?.topic_id !== topicId
     : original.timestamp > record.timestamp + CLOCK_SKEW_MS;
-  if (isOfOtherTopic) throw new Error('The letter is of an earlier topic of this name.');
+  if (isOfOtherTopic) throw new Error('The dead letter comes from an earlier topic of this name.');
   return original;
 }
 
@@ -126,7 +126,7 @@ function openLetterDialog(cluster, group, topic, letter, onSent) {
   openDialog({
     title: 'Send the record again',
     action: 'Send',
-    obstacle: () => !isPlaced && 'The letter does not name the partition of its record. Send it from its own topic.',
+    obstacle: () => !isPlaced && 'The dead letter names no source partition. Send it from the dead-letter topic.',
     body: () =>
       isPlaced &&
       m(
@@ -137,7 +137,7 @@ function openLetterDialog(cluster, group, topic, letter, onSent) {
     submit: async () => {
       // Whoever may write to the dead-letter topic could otherwise have this user write to any topic.
       if (!group.partitions.some((p) => partitionKey(p) === partitionKey(source)))
-        throw new Error('The letter names a partition that the group does not read.');
+        throw new Error('The dead letter names a partition that the group does not read.');
       const whole = await loadFailedRecord(cluster, topic, letter);
       if (!isWhole(whole))
         throw new Error('The console cannot send this record unchanged. Use "moldau groups resend".');
@@ -166,7 +166,7 @@ function lettersTable(cluster, group, topic, { reader, sent }) {
   const send = (letter) => () => openLetterDialog(cluster, group, topic.name, letter, () => sent.add(letter.id));
   return table(
     [
-      { title: 'Letter', cell: ({ id }) => id, optional: true },
+      { title: 'Dead letter', cell: ({ id }) => id, optional: true },
       { title: 'Time', cell: ({ record }) => relativeTime(record.timestamp) },
       { title: 'Record', cell: sourceCell },
       { title: 'Deliveries', cell: ({ deliveries }) => deliveries ?? NONE, numeric: true, optional: true },
@@ -215,7 +215,7 @@ export function lettersCard(cluster, group) {
   const topic = query(['letter topic', cluster, group.id, chosen], load, 5000).data;
   const chooser = !isShareGroup(group) && topicChooser();
   const note = (text) => card('Dead letters', m('p.card-body.muted', text), [false, chooser]);
-  if (!topic) return chooser && note('To see those of Spring Kafka or Kafka Connect, enter their topic.');
+  if (!topic) return chooser && note('To see dead letters of Spring Kafka or Kafka Connect, enter their topic.');
   if (!topic.exists) return note(`No dead letters: ${topic.name} does not exist yet.`);
   const topicLink = link(topicHref(cluster, topic.name), topic.name, { class: 'breakable' });
   return card('Dead letters', lettersContent(cluster, group, topic), [topicLink, chooser]);

@@ -13,7 +13,7 @@ const ROWS_MAX = 50;
 const CANCEL = 1;
 const PAUSE = 3;
 const RESUME = 4;
-const NO_TOPICS = 'No topic of the source is selected, so nothing is copied. A pattern must match a whole name.';
+const NO_TOPICS = 'No topic of the source is selected, so nothing is copied. A pattern must match the entire name.';
 
 const stateOf = ({ state }) => badge(state, TONES[state] ?? 'busy');
 const lagOf = ({ lag }) => number(lag < 0 ? undefined : lag);
@@ -157,7 +157,7 @@ const openControlDialog = (cluster, { name }, verb, action, text) =>
 
 function pauseButton(cluster, mirror) {
   const control = (verb, action, text) => button(verb, () => openControlDialog(cluster, mirror, verb, action, text));
-  if (mirror.state === 'paused') return control('Resume', RESUME, 'Copying goes on where it has stopped.');
+  if (mirror.state === 'paused') return control('Resume', RESUME, 'Copying continues where it stopped.');
   if (!['mirroring', 'failing'].includes(mirror.state)) return null;
   return control('Pause', PAUSE, "Copying stops. Resume it before the source's retention deletes further records.");
 }
@@ -165,9 +165,9 @@ function pauseButton(cluster, mirror) {
 const cancelPromotion = (cluster, { name }) =>
   openDialog({
     title: `Cancel the promotion of ${name}`,
-    action: 'Go on copying',
+    action: 'Continue copying',
     dismiss: 'Keep promoting',
-    body: () => m('p', 'The topics that are not writable yet are copied on.'),
+    body: () => m('p', 'Copying continues for the topics that are not writable yet.'),
     submit: async () => {
       await call(cluster, 'ControlMirror', { name, action: CANCEL });
       return 'Cancelled the promotion.';
@@ -274,7 +274,7 @@ function mirrorCard(cluster, mirror) {
 
 export function mirrorsView(cluster) {
   const create = button([icon('plus'), 'Create mirror'], () => openCreateDialog(cluster));
-  const about = 'A mirror copies the topics of another cluster with their offsets, to move in or as a standby.';
+  const about = 'A mirror copies the topics of another cluster with their offsets, for a migration or a standby.';
   return loaded(
     query(['mirrors', cluster], () => loadMirrors(cluster)),
     (mirrors) => {

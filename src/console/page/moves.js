@@ -43,10 +43,10 @@ export function openMoveDialog(cluster, p, target) {
       field(
         'Brokers',
         input(values, 'brokers', { required: true, pattern: ' *\\d+( *, *\\d+)* *', disabled: values.cancels }),
-        `As many as now; the first is to lead. These run: ${running()}.`,
+        `Keep the count; the first is the leader. Running: ${running()}.`,
       ),
       target && checkbox(values, 'cancels', 'Cancel the move that is under way'),
-      m('p.hint', 'Clients go on meanwhile. If rebalancing is on, exclude the topic there to keep this placement.'),
+      m('p.hint', 'Clients keep working. If rebalancing is on, exclude the topic there to keep this placement.'),
     ],
     submit: async () => {
       if (!values.cancels) return move(cluster, p, values.brokers.split(',').map(Number));

@@ -149,7 +149,7 @@ export function openResendDialog(cluster, topic, record, onProduced) {
       field(
         'To the topic',
         input(values, 'target', { required: true, list: 'topics' }),
-        'Key and value are sent byte for byte, with the present time. The key chooses the partition.',
+        'Key and value are sent byte for byte, with the current time. The key chooses the partition.',
       ),
       m(
         'datalist#topics',

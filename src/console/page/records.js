@@ -130,7 +130,7 @@ async function downloadAll(cluster, topic, partitions, records) {
       const options = { ...givenSchemas(cluster, topic), bytesMax: DOWNLOAD_BYTES };
       const record = isWhole(shown) ? shown : await loadRecord(cluster, topic, shown, options, partitions);
       if (!isWhole(record))
-        throw new Error(`The record ${shown.partition}/${shown.offset} cannot be saved whole. Use "moldau consume".`);
+        throw new Error(`The record ${shown.partition}/${shown.offset} cannot be saved in full. Use "moldau consume".`);
       lines.push(formatLine(topic, record));
     }
     saveFile(`${topic}.jsonl`, new Blob(lines));

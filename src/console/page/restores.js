@@ -85,8 +85,8 @@ function planView(report) {
   return [
     facts([
       ['Restore point', [seconds(report.time_ms), m('span.muted', ` · ${utc(report.time_ms)}`)]],
-      ['Records', `${count(topic.offsets, 'offset')} in ${count(topic.partitions, 'partition')}, ${size}`],
-      topic.deleted_ms > 0 && ['Of', `the topic that was deleted at ${seconds(topic.deleted_ms)}`],
+      ['Records', `${count(topic.offsets, 'record')} in ${count(topic.partitions, 'partition')}, ${size}`],
+      topic.deleted_ms > 0 && ['Source', `the topic that was deleted at ${seconds(topic.deleted_ms)}`],
     ]),
     report.faults.length > 0 && notice('bad', report.faults[0].message),
   ];
@@ -133,7 +133,7 @@ function openRestoreDialog(cluster, topic, exists, atMs) {
   const name = `copy-of-${topic}`.slice(0, NAME_CHARS_MAX);
   const values = { mode: exists ? 'copy' : 'same', name, keptName: '', acceptLoss: false };
   const names = { maxlength: NAME_CHARS_MAX, pattern: '[a-zA-Z0-9._\\-]+' };
-  const modes = [exists ? ['back', `Take ${topic} back`] : ['same', 'Under its name'], ['copy', 'As a copy']];
+  const modes = [exists ? ['back', `Roll back ${topic}`] : ['same', 'Under its original name'], ['copy', 'As a copy']];
   const report = () => planQuery(cluster, topic, atMs).data;
   const rollback = () => rollbackQuery(cluster, topic, atMs);
   const isPlanned = () => values.mode !== 'back' || (rollback().data !== undefined && !isOutdated(rollback()));
@@ -147,12 +147,12 @@ function openRestoreDialog(cluster, topic, exists, atMs) {
       field(
         'How',
         select(values, 'mode', modes),
-        values.mode === 'copy' ? 'No group has a position in a copy.' : 'The groups get their positions of that point.',
+        values.mode === 'copy' ? 'A copy has no committed offsets.' : "The groups' committed offsets are restored too.",
       ),
       values.mode === 'copy' && field('Name of the copy', input(values, 'name', { required: true, ...names })),
       values.mode === 'back' && [
         field(
-          'Keep the present topic as',
+          'Keep the current topic as',
           input(values, 'keptName', { placeholder: `${topic}-before-restore`, ...names }),
         ),
         loaded(rollback(), (planned) => rollbackView(topic, planned)),
@@ -171,9 +171,9 @@ function confirmCancellation(cluster, { name, kept_name }) {
   openDialog({
     title: `Cancel the restore of ${name}`,
     action: 'Cancel the restore',
-    dismiss: 'Let it go on',
+    dismiss: 'Let it continue',
     danger: true,
-    body: () => m('p', `The unfinished topic is removed.${kept_name ? ' The present one stays as it is.' : ''}`),
+    body: () => m('p', `The unfinished topic is removed.${kept_name ? ' The current topic stays as it is.' : ''}`),
     submit: async () => {
       await call(cluster, 'CancelRestore', { name });
       return 'The restore is cancelled.';
@@ -187,8 +187,8 @@ function outcomeView(cluster, { name, kept_name, ended_ms }) {
   if (!report) return '';
   const offsets = report.topics.find(({ is_selected }) => is_selected)?.offsets;
   return [
-    `As of ${seconds(report.time_ms)}, with ${count(offsets, 'offset')}.`,
-    kept_name && [' What it had before is in ', link(url`/clusters/${cluster}/topics/${kept_name}`, kept_name), '.'],
+    `As of ${seconds(report.time_ms)}, with ${count(offsets, 'record')}.`,
+    kept_name && [' The previous records are in ', link(url`/clusters/${cluster}/topics/${kept_name}`, kept_name), '.'],
     report.clients.map(({ client_id, address }) => m('.subtitle', `Restart the client ${client_id} at ${address}.`)),
     report.differences.length > 0 && m('details', m('summary.subtitle', 'What has changed'), differencesView(report)),
   ];
@@ -301,7 +301,7 @@ function timeLine(points, choice) {
 }
 
 function pointsView(cluster, topic, { points, total }) {
-  if (points.length === 0) return empty('reload', 'No restore point yet', 'The next one will have this topic.');
+  if (points.length === 0) return empty('reload', 'No restore point yet', 'The next one will include this topic.');
   /** @type {{ time?: number, settled?: number, typed: string }} */
   const choice = local('restore point', () => ({ typed: '' }));
   const atMs = Math.min(Math.floor(choice.settled ?? Infinity), points[points.length - 1].time_ms);
@@ -314,11 +314,11 @@ function pointsView(cluster, topic, { points, total }) {
     '.card-body.stack',
     m('p.muted', `The backup has ${count(total, 'restore point')} of this topic. Choose a time.`),
     timeLine(points, choice),
-    m('.columns', timeField('As it was at', choice, 'typed', { onchange: type })),
+    m('.columns', timeField('Point in time', choice, 'typed', { onchange: type })),
     loaded(plan, (report) => [planView(report), differencesView(report)]),
     m(
       'div',
-      button('Restore this point', () => openRestoreDialog(cluster, topic, true, atMs), {
+      button('Restore to this point', () => openRestoreDialog(cluster, topic, true, atMs), {
         class: 'primary',
         disabled: !plan.data,
       }),
@@ -333,7 +333,7 @@ export function restorePointsView(cluster, topic) {
     earlier &&
       notice('idle', [
         `An earlier topic of this name was deleted ${ago(earlier.deleted_ms)}. `,
-        button('Restore that one', () => openRestoreDialog(cluster, topic, true), { class: 'small' }),
+        button('Restore the deleted topic', () => openRestoreDialog(cluster, topic, true), { class: 'small' }),
       ]),
     loaded(points, (data) => pointsView(cluster, topic, data)),
   ]);

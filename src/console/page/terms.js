@@ -4,6 +4,7 @@ import { timestamp } from './format.js';
 
 /** @type {[RegExp, any][]} */
 const TERMS = [
+  [/^This server does not host this topic.*/, 'The topic or partition was not found. It may have been deleted.'],
   [/^currentVersion is not .*/, 'Somebody else has just changed the cluster.'],
   [/Each subnet is a zone, so clientSubnets must all differ\./, 'The zones must all differ.'],
   [/Enable sasl\.scram, sasl\.iam, tls or unauthenticated\./, 'Select at least one kind of authentication.'],
@@ -22,9 +23,9 @@ const TERMS = [
   [/\bcopyHours\b/g, '"Hours for copies"'],
   [/\bexcludedTopics\b/g, '"Excluded topics"'],
   [/--force goes on regardless: .*/, 'Stop the consumers and end the transactions, and then try again.'],
-  [/--keep-as can give/, '"Keep the present topic as" can give'],
+  [/--keep-as can give/, '"Keep the current topic as" can give'],
   [/--as can give/, '"Name of the copy" can give'],
-  [/--at with an earlier time, or --topic, brings it back\./, 'An earlier point has it.'],
+  [/--at with an earlier time, or --topic, brings it back\./, 'An earlier restore point contains it.'],
   [/ is --at (\d{13})\b/, (_, ms) => ` is that of ${timestamp(Number(ms))}`],
   [/ with --at\b/g, ''],
   [/use --copy-access/, 'copy all with "moldau mirror alter --copy-access"'],

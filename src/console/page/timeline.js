@@ -125,7 +125,7 @@ function openCancelDialog(cluster, operation) {
   openDialog({
     title: rollsBack ? 'Stop the rollback' : 'Cancel the change',
     action: rollsBack ? 'Stop the rollback' : 'Cancel the change',
-    dismiss: 'Let it go on',
+    dismiss: 'Let it continue',
     body: () =>
       m(
         'p',

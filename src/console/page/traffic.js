@@ -79,7 +79,7 @@ async function describeHotPartition(cluster, { topic, partition, share, writer, 
     summary: `${share}${ofKey}.${writer}`,
     advice: hot
       ? 'A key always goes to one partition, so more partitions or brokers do not help. Give these records a finer key.'
-      : "Look at its keys and at the producers' partitioner.",
+      : "Check its keys and the producers' partitioner.",
   };
 }
 

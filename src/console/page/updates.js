@@ -27,7 +27,7 @@ function findChangeOfOthers(cluster, reopen) {
   if (!reopen || latest.currentVersion === cluster.currentVersion) return undefined;
   return [
     m('p', 'The cluster was changed after this dialog had opened.'),
-    button('Load its present values', () => reopen(latest), { class: 'small' }),
+    button('Load its current values', () => reopen(latest), { class: 'small' }),
   ];
 }
 
@@ -315,7 +315,7 @@ export const openRebalancingDialog = (cluster, isOn) =>
       m(
         'p',
         isOn
-          ? 'Replicas are spread evenly now. From then on, leaders follow the load, and replicas that of whole days.'
+          ? 'Replicas are spread evenly now. Later, leaders move with the load, and replicas with the daily load.'
           : 'Copies that are under way are cancelled, and new brokers get no existing partitions.',
       ),
     input: () => ({ rebalancing: { status: isOn ? 'ACTIVE' : 'PAUSED' } }),

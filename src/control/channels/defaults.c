@@ -49,7 +49,7 @@ static const char *find_problem(const char *name, struct str value)
 	bool is_path = strstr(name, ".file") || strstr(name, ".ca.location");
 
 	if (!is_storage_setting(name) && !is_catalog_setting(name))
-		return "is no setting of moldau-channel(8) for reaching a bucket or a catalog";
+		return "is not a setting of moldau-channel(8) for reaching a bucket or a catalog";
 	if (is_path && !str_has_prefix(value, STR("/")))
 		return "must be an absolute path";
 	return NULL;

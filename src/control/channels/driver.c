@@ -217,7 +217,7 @@ static void follow_status(struct managed_channel *channel)
 	}
 	if (writes_to_tiered_storage(channel)) {
 		channels_fail(channel, "DESTINATION_FORBIDDEN",
-			      "its table is in the place of tiered storage and backups");
+			      "its table is in the location that tiered storage and backups use");
 		return;
 	}
 	if (is_current && (strcmp(state, "ACTIVE") == 0 || strcmp(state, "SUSPENDED") == 0))

@@ -157,7 +157,7 @@ static bool check_members(struct conversion *c, const struct type *type, bool is
 	const char *fallback = json_string_value(json_object_get(type->schema, "default"));
 
 	if (type->kind == AVRO_ENUM && fallback && !json_object_get(seen, fallback))
-		return format_fail(c, "its default \"%.200s\" is none of its symbols", fallback);
+		return format_fail(c, "its default \"%.200s\" is not one of its symbols", fallback);
 	return true;
 }
 

@@ -95,7 +95,9 @@ static bool write_time(struct conversion *c, const struct shape *shape, struct s
 		*at = (char)toupper((unsigned char)*at);
 	if (len >= TIME_TEXT_BYTES || strlen(text.p) != (size_t)text.len || !read_nanos(full, &nanos) ||
 	    !iso_time_parse(full, MICROS_DIGITS, &micros))
-		return shape_fail(c, shape, "\"%.60s\" is no time of RFC 3339 with at most nanoseconds", text.p);
+		return shape_fail(c, shape, "\"%.60s\" is not an RFC 3339 time with at most nanosecond "
+					    "precision",
+				  text.p);
 	return shape_put_time(c, shape, shape->kind == SHAPE_TIME ? micros % SHAPE_DAY_US : micros, nanos);
 }
 
@@ -104,7 +106,7 @@ static bool write_date(struct conversion *c, const struct shape *shape, struct s
 	int64_t seconds;
 
 	if (text.len != DATE_CHARS || !iso_time_parse(text.p, 0, &seconds))
-		return shape_fail(c, shape, "\"%.60s\" is no date", text.p);
+		return shape_fail(c, shape, "\"%.60s\" is not a date", text.p);
 	return shape_put(c, &(int32_t){ (int32_t)(seconds / DAY_S) }, sizeof(int32_t));
 }
 
@@ -139,7 +141,7 @@ static bool write_string(struct conversion *c, const struct shape *shape, const 
 		return write_date(c, shape, text);
 	case SHAPE_UUID:
 		if (!primitive_parse_uuid(text, uuid))
-			return shape_fail(c, shape, "\"%.60s\" is no UUID", text.p);
+			return shape_fail(c, shape, "\"%.60s\" is not a UUID", text.p);
 		return shape_put(c, uuid, sizeof uuid);
 	default:
 		return write_time(c, shape, text);

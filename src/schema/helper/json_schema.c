@@ -111,7 +111,7 @@ static bool validate_number(struct scope s, const json_t *schema, const struct d
 		if (step.digits > DECIMAL_DIVISOR_DIGITS_MAX)
 			return give_up(s, "multipleOf", exact_json_get_text(multiple));
 		if (!decimal_is_multiple(number, &step))
-			return format_fail(s.c, "it is no multiple of %.100s", exact_json_get_text(multiple));
+			return format_fail(s.c, "it is not a multiple of %.100s", exact_json_get_text(multiple));
 	}
 	return check_bound(s, schema, "minimum", number, -1, excludes_minimum) &&
 	       check_bound(s, schema, "maximum", number, 1, excludes_maximum) &&

@@ -69,7 +69,8 @@ static bool check_storage(struct call *call, const json_t *storage)
 	if (!consists_of(record_text(storage, "region"), NAME_CHARS))
 		return call_fail(call, API_BAD_REQUEST, "region", "region must be a name such as eu-central-1.");
 	if (has_key != (record_get(storage, "secretAccessKey") != NULL))
-		return call_fail(call, API_BAD_REQUEST, "accessKeyId", "accessKeyId and secretAccessKey go together.");
+		return call_fail(call, API_BAD_REQUEST, "accessKeyId",
+				 "accessKeyId and secretAccessKey must be given together.");
 	if (!has_key && record_get(storage, "sessionToken"))
 		return call_fail(call, API_BAD_REQUEST, "sessionToken", "sessionToken needs accessKeyId.");
 	return check_words(call, storage, words) && check_certificates(call, storage);
@@ -215,7 +216,8 @@ static bool check_schema(struct call *call)
 		return call_fail(call, API_BAD_REQUEST, "schema",
 				 "moldau.schema needs either a subject or a definition.");
 	if (has_definition != (record_get(schema, "type") != NULL))
-		return call_fail(call, API_BAD_REQUEST, "type", "The definition and the type of a schema go together.");
+		return call_fail(call, API_BAD_REQUEST, "type", "The definition and the type of a schema must be given "
+								"together.");
 	/* The channel's process looks for an import beside the schema's file, so this could name any file. */
 	if (strcmp(record_text(schema, "type"), "PROTOBUF") == 0 &&
 	    strstr(channel_request_get_schema_definition(request), "../"))

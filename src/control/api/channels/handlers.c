@@ -145,14 +145,15 @@ static bool check_source(struct call *call, const char *topic)
 	if (!cluster)
 		return true;
 	if (!cluster_is_in_state(cluster, "ACTIVE"))
-		return call_fail(call, API_BAD_REQUEST, "clusterArn", "A cluster in state %s cannot get a channel.",
+		return call_fail(call, API_BAD_REQUEST, "clusterArn", "A channel cannot be created while the cluster "
+								      "is in state %s.",
 				 cluster_get_state(cluster));
 	if (backups_is_closed(cluster))
 		return call_fail(call, API_BAD_REQUEST, "clusterArn", "The cluster's restore has not ended.");
 	const struct meta *meta = cluster->monitor ? monitor_metadata(cluster) : NULL;
 
 	if (!meta)
-		return call_fail(call, API_UNAVAILABLE, NULL, "The cluster's quorum does not serve.");
+		return call_fail(call, API_UNAVAILABLE, NULL, "The cluster's quorum is unavailable.");
 	char why[CONTROL_WHY_BYTES];
 
 	if (feature_level_describe_too_old(cluster, why))
@@ -385,7 +386,8 @@ static void end_suspension(struct call *call, struct managed_channel *channel)
 {
 	if (json_object_size(call->input) > 0) {
 		call_fail(call, API_BAD_REQUEST, "from",
-			  "An operator has suspended the channel, so it goes on where it stopped. Give no position.");
+			  "An operator has suspended the channel, so it continues where it stopped. Do not give a "
+			  "position.");
 		return;
 	}
 	channel_drop_suspension_time(channel->record);
@@ -435,7 +437,7 @@ void handle_resume_channel(struct call *call)
 		call_fail(call, API_BAD_REQUEST, "fromMs", "Give either from or fromMs.");
 	} else if (!channels_is_in_state(channel, "SUSPENDED")) {
 		call_fail(call, API_BAD_REQUEST, "channelArn",
-			  "The channel is %s. Only a suspended one can be resumed.",
+			  "The channel is %s. Only a suspended channel can be resumed.",
 			  channel_get_state(channel->record));
 	} else if (channels_is_suspended_by_operator(channel)) {
 		end_suspension(call, channel);
@@ -446,7 +448,7 @@ void handle_resume_channel(struct call *call)
 							       "stateInfo is removed.");
 	} else if (is_undecided(channel->status, call->input)) {
 		call_fail(call, API_BAD_REQUEST, "from",
-			  "The channel cannot tell whether its destination has the records of %lld offsets. Allow "
+			  "The channel cannot tell whether its destination already contains %lld records. Allow "
 			  "duplicates, allow gaps, or give the position at which the new records begin.",
 			  (long long)record_int(channel->status, "resume_plan.unknown"));
 	} else {
@@ -463,7 +465,7 @@ void handle_redeliver_channel(struct call *call)
 		return;
 	if (!channels_is_in_state(channel, "ACTIVE")) {
 		call_fail(call, API_BAD_REQUEST, "channelArn",
-			  "The channel is %s. Only an active one can deliver its dead letters.",
+			  "The channel is %s. Only an active channel can deliver its dead letters.",
 			  channel_get_state(channel->record));
 		return;
 	}
