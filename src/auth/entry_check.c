@@ -9,7 +9,7 @@
 
 #define BIT(operation) (1U << (operation))
 #define SETTINGS (BIT(ACL_DESCRIBE_CONFIGS) | BIT(ACL_ALTER_CONFIGS))
-#define TOO_LONG "a name has 1024 bytes at most"
+#define TOO_LONG "a name must be at most 1024 bytes long"
 
 /* The operations that brokers ask for, besides Describe. Write on the cluster is for mirrors. */
 static const struct {
@@ -82,7 +82,7 @@ const char *entry_check_user(struct str name)
 	if (str_is_nocase((struct str){ name.p, name.len < 5 ? name.len : 5 }, "User:"))
 		return "the user's name itself begins with User:, which belongs only in front of a principal, and once";
 	if (ends_with(name, STR("*")))
-		return "* is no wildcard in a user's name; only the principal User:* of an ACL means everyone";
+		return "* is not a wildcard in a user's name; only the principal User:* of an ACL means everyone";
 	if (is_spaced_subject(name))
 		return "brokers write a certificate's subject without spaces after its commas, as CN=billing,O=Shop";
 	return NULL;

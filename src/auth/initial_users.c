@@ -69,7 +69,7 @@ static const char *read_keys(const struct fields *fields, struct initial_user *u
 	int32_t len = digest_bytes(scram_digest(user->mechanism));
 
 	if (user->salt_len == 0 || fields->stored_key.len < 0 || fields->server_key.len < 0)
-		return "storedkey, serverkey and salt go together";
+		return "storedkey, serverkey and salt must be set together";
 	if (base64_decode(BASE64_STANDARD, fields->stored_key, user->stored_key, sizeof user->stored_key) != len ||
 	    base64_decode(BASE64_STANDARD, fields->server_key, user->server_key, sizeof user->server_key) != len)
 		return "each key must be base64, of 32 bytes for SCRAM-SHA-256 and of 64 for SCRAM-SHA-512";

@@ -225,7 +225,7 @@ static int read_mechanisms(const struct scope *s, struct listener_security *l)
 		enum sasl_mechanism m = sasl_mechanism_find(one);
 
 		if (m >= SASL_BROKER)
-			return refuse(s->err, "the SASL mechanism ", one, " is not supported; there are PLAIN, "
+			return refuse(s->err, "the SASL mechanism ", one, " is not supported; use one of PLAIN, "
 				      "SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER and AWS_MSK_IAM");
 		l->mechanisms[m] = any = true;
 	}

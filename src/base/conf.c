@@ -644,7 +644,7 @@ int conf_listeners(const struct conf *c, struct conf_listener *v, char *err)
 			return refuse(err, "listener name is not in listener.security.protocol.map", v[n].name);
 		for (int i = 0; i < n; i++)
 			if (str_eq(v[i].name, v[n].name))
-				return refuse(err, "two listeners of one name", v[n].name);
+				return refuse(err, "two listeners have the same name", v[n].name);
 		v[n].adv_host = str_is(v[n].host, "0.0.0.0") || str_is(v[n].host, "::") ? STR("") : v[n].host;
 		v[n].adv_port = v[n].port;
 		n++;
@@ -661,7 +661,7 @@ int conf_listeners(const struct conf *c, struct conf_listener *v, char *err)
 		while (i < n && !str_eq(v[i].name, name))
 			i++;
 		if (i == n)
-			return refuse(err, "advertised.listeners names a listener that listeners has not", name);
+			return refuse(err, "advertised.listeners names a listener that is not in listeners", name);
 		if (str_is(host, "0.0.0.0"))
 			return refuse(err, "advertised.listeners cannot use 0.0.0.0", one);
 		v[i].adv_host = host;
@@ -714,7 +714,7 @@ static int check_log_dir(const struct conf *c, char *err)
 		return refuse(err, "log.dirs is empty", STR_NULL);
 	if (!conf_list_next(dirs, &at, &one))
 		return OK;
-	return refuse(err, "log.dirs names more than one folder, and partitions cannot be spread over several yet; "
+	return refuse(err, "log.dirs names more than one directory, and partitions cannot be spread over several yet; "
 			   "name one, for instance on a volume that joins the disks", dirs);
 }
 

@@ -62,7 +62,7 @@ static int find_dirs(struct host *h, bool is_child, char *err)
 	made = shm_mkdir_own(h->run_dir);
 	if (made != OK) {
 		snprintf(err, CONF_ERR_BYTES, "cannot use the run directory %s: %s; see run.dir", h->run_dir,
-			 made == E_FOREIGN ? "it must be a folder of this user that nobody else can write to" :
+			 made == E_FOREIGN ? "it must be a directory that this user owns and nobody else can write to" :
 			 strerror(errno));
 		return E_PERM;
 	}
@@ -82,7 +82,7 @@ static int usage(FILE *to)
 	fputs("usage: moldau-broker [-n] [-c FILE] [--set NAME=VALUE]...\n"
 	      "  -n                check the settings and exit\n"
 	      "  -c FILE           the settings: a Java properties file, as for Apache Kafka\n"
-	      "  --set NAME=VALUE  a setting that is stronger than the file\n"
+	      "  --set NAME=VALUE  override a setting of the file\n"
 	      "  --version         print the version and exit\n"
 	      "See moldau-broker(8).\n", to);
 	return to == stdout ? 0 : 2;
@@ -167,7 +167,7 @@ static bool check_store(const struct conf *conf)
 		return true;
 	store_check_run(&settings, STORE_CHECK_MS, &check);
 	if (check.failed)
-		fprintf(stderr, "moldau-broker: the store of tiered storage does not work: %s. %s\n", check.message,
+		fprintf(stderr, "moldau-broker: the tiered storage bucket does not work: %s. %s\n", check.message,
 			check.hint ? check.hint : "");
 	return !check.failed;
 }

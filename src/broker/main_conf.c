@@ -49,7 +49,7 @@ static int set_one(struct properties *settings, const char *kv, char *err)
 	const char *eq = strchr(kv, '=');
 
 	if (!eq) {
-		snprintf(err, CONF_ERR_BYTES, "--set wants NAME=VALUE, not \"%s\"", kv);
+		snprintf(err, CONF_ERR_BYTES, "--set needs NAME=VALUE, not \"%s\"", kv);
 		return E_BAD;
 	}
 	struct str name = conf_trim((struct str){ kv, (int32_t)(eq - kv) });
@@ -138,12 +138,12 @@ static int check_quorum(const struct conf *c, char *err)
 		snprintf(at, sizeof at, "%.*s", (int)one.len, one.p);
 		if (net_os_resolve(at, RESOLVE_NUMBER, &a, &len) != E_BAD)
 			continue;
-		snprintf(err, CONF_ERR_BYTES, "quorum.bootstrap is HOST:PORT,..., not %s", at);
+		snprintf(err, CONF_ERR_BYTES, "quorum.bootstrap must be HOST:PORT,..., not %s", at);
 		return E_BAD;
 	}
 	if (n == 0 || cert != key || cert != conf_is_set(c, "quorum.tls.ca")) {
 		snprintf(err, CONF_ERR_BYTES, n == 0 ? "quorum.bootstrap names no node of the quorum" :
-			 "quorum.tls.certificate, quorum.tls.key and quorum.tls.ca go together");
+			 "quorum.tls.certificate, quorum.tls.key and quorum.tls.ca must be set together");
 		return E_BAD;
 	}
 	return OK;
@@ -162,7 +162,7 @@ static int check_metrics(const struct conf *c, char *err)
 		if (n == HOST_METRICS_MAX)
 			snprintf(err, CONF_ERR_BYTES, "metrics.listeners has more than %d addresses", HOST_METRICS_MAX);
 		else if (net_os_resolve(at, RESOLVE_NUMBER, &a, &len) == E_BAD)
-			snprintf(err, CONF_ERR_BYTES, "metrics.listeners is HOST:PORT or :PORT, not %.300s", at);
+			snprintf(err, CONF_ERR_BYTES, "metrics.listeners must be HOST:PORT or :PORT, not %.300s", at);
 		else
 			continue;
 		return E_BAD;
@@ -218,7 +218,7 @@ static void warn_about_memory(const struct host *h, host_warning *on_warning)
 
 	if (memory_budget_fits(&h->budget))
 		return;
-	snprintf(text, sizeof text, "%llu MiB of memory are too little for workers=%d, so an overload can get a "
+	snprintf(text, sizeof text, "%llu MiB of memory is too little for workers=%d, so an overload can get a "
 		 "process killed. Provide 256 MiB for one worker, and 512 MiB for each of several.",
 		 (unsigned long long)(h->budget.memory_bytes >> 20), (int)conf_int(h->conf, "workers"));
 	on_warning(NULL, text);

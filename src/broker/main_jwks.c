@@ -82,7 +82,7 @@ static void store_keys(struct download *d)
 
 	jwks_path(d->env->run_dir, d->listener->jwks_url, path);
 	if (!keys)
-		(void)snprintf(d->why, sizeof d->why, "the response is no key set with an RSA or EC signing key");
+		(void)snprintf(d->why, sizeof d->why, "the response is not a key set with an RSA or EC signing key");
 	else if (shm_write(path, d->body.p, d->body.len) != OK)
 		(void)snprintf(d->why, sizeof d->why, "it cannot be written to run.dir");
 	jwks_free(keys);

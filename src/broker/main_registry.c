@@ -61,7 +61,7 @@ int registry_listeners(const struct conf *conf, struct registry_listener *ret, c
 		}
 		if (!parse_listener(url, &ret[n])) {
 			(void)snprintf(err, CONF_ERR_BYTES,
-				       SETTING " is http://HOST:PORT or https://HOST:PORT, not %.*s",
+				       SETTING " must be http://HOST:PORT or https://HOST:PORT, not %.*s",
 				       (int)url.len, url.p);
 			return E_BAD;
 		}

@@ -381,7 +381,7 @@ static bool open_tls(struct child *r)
 		return true;
 	if (tls_os_new_encrypted(cert, key, password, ca, TLS_CLIENT_NEED, &r->tls, why, sizeof why) != OK) {
 		log_os(r->name, LOG_OS_ERROR, "no TLS with the quorum", why,
-		       "Mend quorum.tls.* or the files that it names.");
+		       "Correct quorum.tls.* or the files that it names.");
 		return false;
 	}
 	net_os_tls(r->run.env.net, r->tls, r->name);
@@ -482,9 +482,10 @@ static void confine(struct child *r)
 		return;
 	int err = priv_confine(r->name, rights);
 	if (err == E_VERSION)
-		log_os(r->name, LOG_OS_DEBUG, "no filter of system calls in this kernel or build", NULL, NULL);
+		log_os(r->name, LOG_OS_DEBUG, "no seccomp filter in this kernel or build", NULL, NULL);
 	else if (err != OK)
-		log_os(r->name, LOG_OS_WARN, "rights could not be given up", err_text(err), "See the setting sandbox.");
+		log_os(r->name, LOG_OS_WARN, "privileges could not be dropped", err_text(err),
+		"See the setting sandbox.");
 }
 
 /* Does this child have to do with a descriptor that all inherit? */

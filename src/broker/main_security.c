@@ -77,7 +77,7 @@ static struct jwks *read_jwks(const char *path, char *why)
 
 	if (!keys)
 		(void)snprintf(why, WHY_BYTES, "%.200s cannot be used: %s", path,
-			       text ? "it is no JSON Web Key Set with an RSA or EC signing key" : strerror(errno));
+			       text ? "it is not a JSON Web Key Set with an RSA or EC signing key" : strerror(errno));
 	mem_free(text);
 	return keys;
 }

@@ -314,7 +314,7 @@ static void report_stuck(struct rebalance *r, const struct survey_partition *p)
 {
 	struct text t = text_open(r->error, sizeof r->error);
 
-	text_printf(&t, "topic %.*s has %d replicas a partition, and too few live brokers would be left for them",
+	text_printf(&t, "topic %.*s has %d replicas per partition, and too few live brokers would be left for them",
 		    TEXT_STR(p->topic), p->replicas.n);
 }
 

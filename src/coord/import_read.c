@@ -276,8 +276,8 @@ static bool trailers_ok(struct coord_import *im, struct cursor *k)
 static int check_head(const uint8_t *p, uint64_t len, uint32_t magic, char *why, size_t cap)
 {
 	if (len < FILE_HEAD || be32_get(p) != magic)
-		return told(E_DAMAGED, why, cap, magic == MAGIC_LOG ? "no transaction log: ZKLG is missing" :
-			    "no snapshot: ZKSN is missing", 0);
+		return told(E_DAMAGED, why, cap, magic == MAGIC_LOG ? "not a transaction log: ZKLG is missing" :
+			    "not a snapshot: ZKSN is missing", 0);
 	if (be32_get(p + 4) != FILE_VERSION)
 		return told(E_VERSION, why, cap, "a version of the format that is not known", 4);
 	return OK;
@@ -287,7 +287,7 @@ int import_snapshot(struct coord_import *im, int64_t zxid, const uint8_t *p, uin
 {
 	struct cursor k = cursor_of(p, len);
 	int err = is_whole(p, len) ? check_head(p, len, MAGIC_SNAPSHOT, why, cap) :
-		told(E_DAMAGED, why, cap, "it is cut off or damaged: no right checksum", len < SEAL ? 0 : len - SEAL);
+		told(E_DAMAGED, why, cap, "it is truncated or damaged: no valid checksum", len < SEAL ? 0 : len - SEAL);
 
 	coord_free(im->c);
 	*im = (struct coord_import){ .key = im->key, .zxid = zxid };
@@ -300,9 +300,9 @@ int import_snapshot(struct coord_import *im, int64_t zxid, const uint8_t *p, uin
 	if (err == E_LIMIT)
 		err = told(E_LIMIT, why, cap, TOO_LONG, (uint64_t)(k.p - p));
 	else if (err)
-		err = told(E_DAMAGED, why, cap, "something that makes no sense", (uint64_t)(k.p - p));
+		err = told(E_DAMAGED, why, cap, "malformed data", (uint64_t)(k.p - p));
 	else if (!trailers_ok(im, &k))
-		err = told(E_DAMAGED, why, cap, "something behind the tree that is not known", (uint64_t)(k.p - p));
+		err = told(E_DAMAGED, why, cap, "unknown data after the tree", (uint64_t)(k.p - p));
 	if (err) {
 		coord_free(im->c);
 		im->c = NULL;
@@ -556,7 +556,7 @@ int import_log(struct coord_import *im, const uint8_t *p, uint64_t len, char *wh
 		uint64_t bytes = RECORD_HEAD + cursor_left(&k) + 1;
 
 		if (take_head(&k, &t))
-			return told(E_DAMAGED, why, cap, "a transaction without a head", at);
+			return told(E_DAMAGED, why, cap, "a transaction without a header", at);
 		if (t.zxid > im->zxid) {
 			if (first && !follows(im->zxid, t.zxid))
 				return gap(why, cap, im->zxid, t.zxid);
@@ -570,8 +570,8 @@ int import_log(struct coord_import *im, const uint8_t *p, uint64_t len, char *wh
 	if (err == E_VERSION || err == E_LIMIT)
 		return told(err, why, cap, err == E_LIMIT ? TOO_LONG : "a kind of transaction that is not known", at);
 	if (err)
-		return told(E_DAMAGED, why, cap, "a transaction that makes no sense", at);
+		return told(E_DAMAGED, why, cap, "a malformed transaction", at);
 	if (goes_on(im, p, len, at))
-		return told(E_DAMAGED, why, cap, "a damaged transaction with whole ones behind it", at);
+		return told(E_DAMAGED, why, cap, "a damaged transaction followed by intact transactions", at);
 	return OK;
 }

@@ -288,7 +288,9 @@ struct backup_age meta_backup_age(const struct meta *m, int64_t interval_ms, int
 	if (round->subject.len > 0)
 		text_str(&t, round->subject);
 	else if (age.is_behind)
-		text_add(&t, round->finished_number < round->number ? "the uploads of the next point" : "the store");
+		text_add(&t, round->finished_number < round->number ?
+				     "the uploads of the next restore point" :
+				     "the store");
 	return age;
 }
 

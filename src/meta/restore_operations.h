@@ -13,10 +13,11 @@
 #define META_OPERATIONS_PATH "/cluster/restores"
 #define RESTORE_EPOCH_MARGIN 1000	/* a restored topic's leader epochs are at least so far above its backup's */
 #define RESTORE_EPOCH_GAP (RESTORE_EPOCH_MARGIN / 2)	/* for topics whose epochs were not recorded */
-#define RESTORE_FUTURE_HINT "A time without a zone is UTC. Add your zone, as in 10:30+01:00, or give such as 15m."
+#define RESTORE_FUTURE_HINT "A time without a zone is UTC. Add your zone, as in 10:30+01:00, or give an age " \
+			    "such as 15m."
 #define RESTORE_FORCE_HINT "--force goes on regardless: it fences the members and aborts the transactions."
 #define RESTORE_MANAGED_REFUSAL \
-	"A managed cluster restores only single topics of its own backup. For a whole backup, use " \
+	"A managed cluster restores only single topics of its own backup. To restore an entire backup, use " \
 	"`moldau clusters restore`."
 
 /* Stored, and passed in this order. The stages marked 0.6.0 occur only in a take-back that this release has begun. */

@@ -17,7 +17,8 @@
 
 #define REASON_UNKNOWN "the transactional id is unknown or has expired"
 #define REASON_ID "the transactional id has another producer id"
-#define REASON_EPOCH "the epoch is over: the transaction timed out, or another producer has the transactional id"
+#define REASON_EPOCH "the producer epoch is stale: the transaction timed out, or another producer has the " \
+		     "transactional id"
 #define REASON_NOT_OPEN "no transaction is open: no partition was added since the last one ended"
 
 static struct txn_result failure(int16_t error)

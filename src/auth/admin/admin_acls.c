@@ -100,7 +100,7 @@ static struct str check_new_acl(struct admin *x, struct acl *acl)
 	if (acl->name.len <= 0)
 		return STR("Resource name should not be empty");
 	if (acl->name.len > AUTH_NAME_MAX || acl->principal.len > AUTH_NAME_MAX || acl->host.len > AUTH_NAME_MAX)
-		return STR("A resource name, principal or host may have 1024 bytes at most");
+		return STR("A resource name, principal or host must be at most 1024 bytes long");
 	if (acl->resource == ACL_CLUSTER && !str_is(acl->name, ACL_CLUSTER_NAME))
 		return STR("The only valid name for the CLUSTER resource is " ACL_CLUSTER_NAME);
 	if (acl->principal.len <= 0 || !memchr(acl->principal.p, ':', (size_t)acl->principal.len))
@@ -137,7 +137,7 @@ void admin_create_acls(struct admin *x, const struct create_acls_request *q, str
 	if (!x->acls || n > ADMIN_ENTRIES_MAX || x->state->acls_n + n > ADMIN_RECORDS_MAX) {
 		admin_fail(KAFKA_CREATE_ACLS, r, x->acls ? KAFKA_POLICY_VIOLATION : KAFKA_SECURITY_DISABLED,
 			   !x->acls ? DISABLED : n > ADMIN_ENTRIES_MAX ? TOO_MANY :
-			   STR("A cluster has 100000 ACLs at most."));
+			   STR("A cluster can have at most 100000 ACLs."));
 		return;
 	}
 	struct acl *valid = admin_alloc(x, n, sizeof *valid);

@@ -196,7 +196,7 @@ static void alter_entity(struct admin *x, struct pending *p, bool validate_only)
 	if (existing)
 		p->quota = *existing;
 	if (!existing && x->state->quotas_n + x->writes_n > ADMIN_RECORDS_MAX)
-		refuse(p->result, STR("A cluster has 100000 quota entities at most"));
+		refuse(p->result, STR("A cluster can have at most 100000 quota entities"));
 	else
 		refuse(p->result, apply_operations(x, p->request, &p->quota));
 	if (p->result->error_code == KAFKA_NONE && !validate_only)

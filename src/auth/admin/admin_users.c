@@ -133,7 +133,7 @@ static void alter_user(struct admin *x, const struct change *v, uint32_t n, alte
 			    "A user credential cannot be altered twice in the same request") :
 		     apply_change(x, &v[i], &user, result);
 	if (ok && !existing && x->state->users_n + x->writes_n > ADMIN_RECORDS_MAX)
-		ok = refuse(result, KAFKA_POLICY_VIOLATION, "A cluster has 100000 users at most");
+		ok = refuse(result, KAFKA_POLICY_VIOLATION, "A cluster can have at most 100000 users");
 	if (!ok)
 		return;
 	/* Sessions are bound to the node, so the deletion of either credential replaces it. */

@@ -146,7 +146,8 @@ static const char *verify_presigned(const struct crypto *crypto, const struct au
 	if (!key)
 		return "the access key or role is unknown, or its policy does not allow " ACTION;
 	if (!find_signing_key(crypto, key, &ret->token, &signed_for, signing_key))
-		return "the signature is not for the cluster's region, or the control plane has been away for a week";
+		return "the signature is not for the cluster's region, or the control plane has been "
+		       "unreachable for a week";
 	if (!compute_signature(crypto, p, signing_key, &signed_for, expected) ||
 	    !same_secret(str_of(expected), p->values[P_SIGNATURE]) ||
 	    (!key->is_role && !same_secret(key->session_token, p->values[P_TOKEN])))

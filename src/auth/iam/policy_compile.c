@@ -157,7 +157,7 @@ static bool compile_condition(struct compiler *c, const struct condition_operato
 static bool compile_principals_of_type(struct compiler *c, const char *type, json_t *names)
 {
 	if (strcmp(type, "AWS") != 0 && strcmp(type, "Federated") != 0 && strcmp(type, "Service") != 0)
-		return refuse(&c->why, "a Principal is AWS, Federated or Service, not ", type, "");
+		return refuse(&c->why, "a Principal must be AWS, Federated or Service, not ", type, "");
 	for (size_t i = 0; i < json_list_size(names); i++) {
 		const char *name = json_string_value(json_list_get(names, i));
 		char value[PRINCIPAL_BYTES];

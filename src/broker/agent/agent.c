@@ -143,9 +143,9 @@ static bool foreign(struct agent *a, const char *what, struct str ours, struct s
 	char line[256];
 	struct text t = text_open(line, sizeof line);
 
-	text_printf(&t, "%s of the folder: %.*s; of this broker: %.*s", what, TEXT_STR(theirs), TEXT_STR(ours));
-	agent_fail(a, SUPER_UNFIT, "the log folder belongs to another broker or cluster", line,
-	     "Point log.dirs to this broker's own folder.");
+	text_printf(&t, "%s of the directory: %.*s; of this broker: %.*s", what, TEXT_STR(theirs), TEXT_STR(ours));
+	agent_fail(a, SUPER_UNFIT, "the log directory belongs to another broker or cluster", line,
+	     "Point log.dirs to this broker's own directory.");
 	return false;
 }
 
@@ -249,10 +249,10 @@ static bool open_storage(struct agent *a, const struct uuid *cluster)
 		rc = log_dir_meta_write(env->disk, env->log_dir, &meta);
 	}
 	if (rc == E_VERSION || rc == E_BAD) {
-		agent_fail(a, SUPER_UNFIT, rc == E_VERSION ? "a newer release wrote the log folder" :
-		     "meta.properties of the log folder makes no sense", env->log_dir,
-		     rc == E_VERSION ? "Use that release, or point log.dirs to this broker's own folder." :
-		     "Bring it back from a backup, or point log.dirs to another folder.");
+		agent_fail(a, SUPER_UNFIT, rc == E_VERSION ? "a newer release wrote the log directory" :
+		     "meta.properties in the log directory is malformed", env->log_dir,
+		     rc == E_VERSION ? "Use that release, or point log.dirs to this broker's own directory." :
+		     "Restore it from a backup, or point log.dirs to another directory.");
 		return false;
 	}
 	if (rc != OK) {
@@ -396,10 +396,10 @@ static void make_folders(struct agent *a)
 static void refused(struct agent *a, int why)
 {
 	if (why == E_FOREIGN)
-		agent_fail(a, SUPER_UNFIT, "the quorum is another cluster's",
+		agent_fail(a, SUPER_UNFIT, "the quorum belongs to another cluster",
 		     a->cluster_id[0] ? a->cluster_id : conf_str(a->env->conf, "cluster.id"),
-		     "That is the cluster.id of the log folder or the settings. Correct quorum.bootstrap, or point "
-		     "log.dirs to a folder of that cluster.");
+		     "The expected cluster.id is from the log directory or the settings. Correct quorum.bootstrap, "
+		     "or point log.dirs to a directory of that cluster.");
 	else
 		agent_fail(a, SUPER_UNFIT, "the quorum speaks another protocol version", NULL,
 		     "Use the same release for both.");
@@ -517,7 +517,7 @@ static void on_changes(void *user, int64_t zxid, const struct q_change *v, uint3
 			agent_fail(a, SUPER_UNFIT, "a newer release wrote this metadata", path, "Upgrade this broker.");
 			return;
 		}
-		agent_log(a, LOG_ERROR, "a node of the metadata makes no sense and is left out", path, err_text(rc));
+		agent_log(a, LOG_ERROR, "a metadata entry is malformed and is ignored", path, err_text(rc));
 	}
 	m->zxid = zxid;
 	a->restore.unchecked |= m == a->m && !a->told;
@@ -762,7 +762,7 @@ int agent_start(struct role_env *env)
 	a->at_hand_end = &a->at_hand;
 	a->listeners_n = conf_listeners(env->conf, a->listeners, err);
 	if (a->listeners_n < 0) {
-		agent_log(a, LOG_ERROR, "the listeners make no sense", err, NULL);
+		agent_log(a, LOG_ERROR, "the listeners are invalid", err, NULL);
 		return E_BAD;
 	}
 	random_uuid(&env->rng, &a->incarnation);

@@ -602,7 +602,7 @@ bool agent_jobs(struct agent *a)
 		if (j->round != 0 && agent_awaits_point(a, j->round))
 			a->env->log(a->env, LOG_WARN,
 				    "topics are deleted without a last restore point: the backup is too slow", NULL,
-				    "`moldau backup status` says what waits.");
+				    "`moldau backup status` shows what the backup is waiting for.");
 		if (j->round != 0 || (is_about_upgrade(j) && !j->decided)) {
 			j->round = 0;
 			j->deadline_us = now + DEADLINE_US;

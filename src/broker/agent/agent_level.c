@@ -24,8 +24,8 @@ bool agent_can_read_directory(struct agent *a, int16_t level)
 	text_i64(&t, version != 0 ? (int64_t)version : level);
 	text_add(&t, version != 0 ? "; this release knows version " : "; this release knows level ");
 	text_i64(&t, version != 0 ? LOG_CKPT_VERSION : META_LEVEL_NEWEST);
-	agent_fail(a, SUPER_UNFIT, "a newer release wrote the log folder", line,
-		   "Use that release, or point log.dirs to this broker's own folder.");
+	agent_fail(a, SUPER_UNFIT, "a newer release wrote the log directory", line,
+		   "Use that release, or point log.dirs to this broker's own directory.");
 	return false;
 }
 

@@ -85,7 +85,8 @@ static bool copy_tier(struct agent *a, struct meta_topic *t, int32_t idx, enum a
 		bell_mark(a->env->bells, PROC_STORAGE, slot);
 	if (rc == E_RANGE && agent_now_us(a) >= a->untiered_log_us) {
 		a->untiered_log_us = agent_now_us(a) + LIMIT_LOG_INTERVAL_US;
-		log_partition(a, LOG_ERROR, "a topic has records in the store, and is not tiered by the quorum", t, idx,
+		log_partition(a, LOG_ERROR, "a topic has records in tiered storage, but its metadata says that "
+		"it is not tiered", t, idx,
 			      "After a restore of the quorum, set remote.storage.enable=true again.");
 	}
 	return rc != E_AGAIN;
@@ -106,7 +107,8 @@ static bool continues_tier(struct agent *a, const struct meta_topic *t, int32_t 
 	if (rc != E_RANGE)
 		return rc == OK;
 	bell_mark(a->env->bells, PROC_STORAGE, p->slot);
-	log_partition(a, LOG_WARN, "the new leader lacks records that are in the store: its log restarts after them", t,
+	log_partition(a, LOG_WARN, "the new leader lacks records that are in tiered storage: its log restarts "
+	"after them", t,
 		      idx, NULL);
 	return false;
 }
@@ -134,7 +136,8 @@ static void open_slot(struct agent *a, struct meta_topic *t, int32_t idx)
 
 	if (rc != OK && rc != E_EXIST) {
 		if (t->hosted.unhosted++ + a->m->hosted.unhosted == 0 && !a->unhosted_told)
-			agent_log(a, LOG_ERROR, "no room for a partition in the table: nobody is served from it",
+			agent_log(a, LOG_ERROR, "no room for a partition in the partition table: the partition "
+			"is not served",
 				  t->name, rc == E_LIMIT ? "See partitions.max." :
 				  "The file system of run.dir is full.");
 		return;

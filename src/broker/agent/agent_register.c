@@ -171,7 +171,7 @@ static void watch_registration(struct agent *a)
 	a->asked_told = true;
 	agent_log(a, LOG_WARN, "the quorum does not register this broker: clients cannot find it",
 		  a->asked_err != OK ? err_text(a->asked_err) : "it does not answer",
-		  "It is asked again and again; see the log of moldau-quorum, and whether its disk is full.");
+		  "Registration is retried; see the log of moldau-quorum, and whether its disk is full.");
 }
 
 void agent_load_table_marks(struct agent *a)

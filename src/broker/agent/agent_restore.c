@@ -104,9 +104,9 @@ bool agent_check_position(struct agent *a, const struct q_node *eras_node, int64
 		a->env->reset(a->env, "the quorum went back");
 		return false;
 	}
-	agent_log(a, LOG_ERROR, "the quorum has an older state than before: it was made anew, or restored from a copy",
+	agent_log(a, LOG_ERROR, "the quorum has an older state than before: it was recreated, or restored from a copy",
 		  NULL, "Leaders are elected by what the replicas hold, once all brokers run. Replicas of topics that "
-		  "the quorum lacks are kept in directories with the suffix -stray.");
+			"the quorum lacks are kept in directories with the suffix -stray.");
 	return true;
 }
 
@@ -165,8 +165,9 @@ static void explain_waiting(struct agent *a)
 		r->stays_outvoted = r->explained;
 		r->explained = true;
 		agent_announce_kept_out(a, true);
-		agent_log(a, LOG_ERROR, "the log directory is from another history than the running cluster, so this "
-			  "broker does not join it", a->env->log_dir,
+		agent_log(a, LOG_ERROR, "the log directory has diverged from the running cluster's history, so this "
+					"broker does not join it",
+			  a->env->log_dir,
 			  "If one of the two is a copy, correct quorum.bootstrap. If the quorum was restored from a "
 			  "backup, start this broker with an empty directory; or run --force-new-quorum, which lets "
 			  "this directory's records and deletions count.");

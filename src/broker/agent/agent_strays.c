@@ -67,8 +67,8 @@ static bool set_strays_aside(struct agent *a)
 	struct text t = text_open(line, sizeof line);
 
 	text_printf(&t, "folders=%u first=%s", n, first.s);
-	agent_log(a, LOG_WARN, "replicas that the cluster no longer has here were put aside", line,
-		  "Delete the folders when nobody misses their records.");
+	agent_log(a, LOG_WARN, "replicas that are no longer assigned to this broker were set aside", line,
+		  "Delete the directories when their records are no longer needed.");
 	return true;
 }
 
@@ -181,7 +181,7 @@ static uint32_t delete_strays_of_deleted_topics(struct agent *a)
 	/* Also if there were none: the agent before this one may have died after its renames. */
 	atomic_store(bell_word(a->env->bells, BELL_SWEEP), 1);
 	if (deleted > 0)
-		agent_log(a, LOG_INFO, "replicas of topics that were deleted while this broker was away are removed",
+		agent_log(a, LOG_INFO, "replicas of topics that were deleted while this broker was offline are removed",
 			  agent_count_text(line, sizeof line, "directories=", deleted), NULL);
 	return left;
 }

@@ -151,7 +151,7 @@ const char *agent_backup_obstacle(const struct agent *a)
 	if (interval_ms(a) == 0)
 		return NULL;
 	if (!conf_has_store(a->env->conf))
-		return "it has no store";
+		return "it has no backup store";
 	return NULL;
 }
 

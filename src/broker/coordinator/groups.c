@@ -404,7 +404,7 @@ static void tell_crowded(struct gproc *p, uint64_t now)
 		return;
 	snprintf(line, sizeof line, "refused=%llu members_bytes=%lld",
 		 (unsigned long long)(p->port.crowded - p->crowded), (long long)p->port.members_bytes);
-	p->env->log(p->env, 2, "members of groups take all of groups.memory.bytes: clients must come again", line,
+	p->env->log(p->env, 2, "group members use all of groups.memory.bytes: clients must retry", line,
 		    "Raise groups.memory.bytes, or look for clients that join with large metadata.");
 	p->crowded = p->port.crowded;
 	p->crowded_us = now;

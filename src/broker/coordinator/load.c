@@ -160,7 +160,7 @@ static void tell_skipped(const struct gload *l)
 	snprintf(line, sizeof line, "partition=%d records=%llu", l->sh->partition, (unsigned long long)l->skipped);
 	snprintf(message, sizeof message, "malformed records of %s were left out", l->sh->coordinator->ops->topic);
 	env->log(env, 2, message, line,
-		 "What they said is lost; `moldau log dump --records` shows them.");
+		 "Their contents are ignored; `moldau log dump --records` shows them.");
 }
 
 static void finish(struct gload *l)

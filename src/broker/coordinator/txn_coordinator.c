@@ -359,7 +359,7 @@ static void log_evictions(struct gproc *p)
 		return;
 	snprintf(detail, sizeof detail, "expired=%llu", (unsigned long long)(t->env.evicted - t->evictions_logged));
 	p->env->log(p->env, LOG_WARN,
-		    "transactions.memory.bytes is nearly used up: the idlest transactional ids expire early",
+		    "transactions.memory.bytes is nearly used up: the longest idle transactional ids expire early",
 		    detail, "This is harmless if clients use each id only once. Otherwise raise the limit.");
 	t->evictions_logged = t->env.evicted;
 	t->evictions_logged_us = now_us(p);

@@ -230,9 +230,11 @@ void replica_ask_for_tier_end(struct fetcher *f, const struct replica *r)
 	if (conf_has_store(f->env->conf))
 		bell_mark(f->env->bells, PROC_TIER, r->slot);
 	else
-		replica_log(f, r, 3, "a replica is behind the tiered records, and this broker has no store", " epoch=",
+		replica_log(f, r, 3, "a replica is behind the tiered records, and this broker has no tiered "
+				     "storage bucket",
+			    " epoch=",
 			    r->leader_epoch,
-			    "Give it remote.log.storage.system.enable=true and the store of the others.");
+			    "Give it remote.log.storage.system.enable=true and the bucket of the other brokers.");
 }
 
 /* ---- appending ---- */
@@ -380,7 +382,8 @@ static void report_damage(struct fetcher *f, struct replica *r, int64_t offset)
 	if (r->logged_damage)
 		return;
 	r->logged_damage = true;
-	replica_log(f, r, LOG_WARN, "the leader has sent a damaged batch, and is told so", " offset=", offset,
+	replica_log(f, r, LOG_WARN, "the leader has sent a damaged batch; this is reported to the leader",
+		    " offset=", offset,
 		    "If the leader does not report replica_damaged, check the network and the memory of both hosts. "
 		    "A leader of 0.10.0 or earlier ignores the report: restart or upgrade it.");
 }
@@ -461,7 +464,8 @@ enum replica_position replica_apply_response(struct fetcher *f, struct replica *
 	if (!replica_is_ready(f, r, &v) || v.generation != r->generation || v.end != r->offset) {
 		r->verified = false;
 	} else if (data->kinship == PART_OTHER_HISTORY) {
-		set_aside(f, r, "the leader has another history: this replica is set aside with its own", " epoch=",
+		set_aside(f, r, "the leader's history has diverged: this replica is set aside with its records",
+			  " epoch=",
 			  v.last_epoch);
 	} else if (data->kinship != PART_SAME_HISTORY) {
 		r->verified = false;

@@ -213,7 +213,7 @@ static enum pacing read_pacing(const struct fetcher *f)
 static void pause_replica(struct fetcher *f, struct replica *r, uint64_t now)
 {
 	static const struct limit pause = {
-		COUNT_LIMIT_FOLLOWER_PAUSE, LOG_INFO, "replicas that receive much wait for the disk", NULL
+		COUNT_LIMIT_FOLLOWER_PAUSE, LOG_INFO, "replicas with heavy traffic are waiting for the disk", NULL
 	};
 
 	r->retry_us = now + BEHIND_US;

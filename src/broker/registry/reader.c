@@ -265,7 +265,7 @@ static void pass_barrier(struct registry_process *p)
 static void pass_without_topic(struct registry_process *p)
 {
 	if (registry_now_us(p) / 1000 >= atomic_load(bell_word(p->env->bells, BELL_LEASE_MS))) {
-		note_failure(p, "the broker does not reach its quorum");
+		note_failure(p, "the broker cannot reach its quorum");
 		return;
 	}
 	p->reader.begun = p->reader.wanted;

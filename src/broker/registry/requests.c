@@ -114,7 +114,8 @@ static void give_up_write(struct registry_request *r)
 
 	if (w->refusal == KAFKA_MESSAGE_TOO_LARGE || w->refusal == KAFKA_RECORD_LIST_TOO_LARGE)
 		registry_call_fail(r->call, REGISTRY_TOO_LARGE,
-				   "The schema is larger than max.message.bytes of " TOPIC_SCHEMAS ". Raise that.");
+				   "The schema is larger than max.message.bytes of " TOPIC_SCHEMAS ". Raise "
+				   "that setting.");
 	else if (w->refusal != KAFKA_NONE)
 		registry_call_fail(r->call, REGISTRY_STORE_ERROR,
 				   "The change cannot be written to " TOPIC_SCHEMAS ": %s.", w->why);

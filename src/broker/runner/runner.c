@@ -51,7 +51,7 @@ static void request_reset(struct role_env *env, const char *why)
 	if (atomic_exchange(bell_word(env->bells, BELL_RESET), 1) != 0)
 		return;
 	env->log(env, LOG_ERROR, "the partition table cannot be trusted any more", why,
-		 "All processes are restarted and it is made anew from the logs. If nothing else was logged, check "
+		 "All processes are restarted and it is rebuilt from the logs. If nothing else was logged, check "
 		 "this machine's memory.");
 }
 

@@ -275,13 +275,13 @@ static int open_table(struct role_env *env, const struct part_id *id, bool creat
 		return E_AGAIN;
 	if (err != OK) {
 		if (err == E_RANGE || err == E_VERSION)
-			env->log(env, LOG_INFO, "the partition table is made anew", err == E_RANGE ?
-				 "partitions.max or producers.max changed" : "it was another release's", NULL);
+			env->log(env, LOG_INFO, "the partition table is rebuilt", err == E_RANGE ?
+				 "partitions.max or producers.max changed" : "another release wrote it", NULL);
 		else if (err == E_IO)
-			env->log(env, LOG_INFO, "the partition table is made anew",
+			env->log(env, LOG_INFO, "the partition table is rebuilt",
 				 "replicas were offline after errors of the disk", NULL);
 		else if (err != E_NOENT)
-			env->log(env, LOG_WARN, "the partition table cannot be trusted and is made anew",
+			env->log(env, LOG_WARN, "the partition table cannot be trusted and is rebuilt",
 				 err_text(err), NULL);
 		err = create_table(r, &want);
 	}

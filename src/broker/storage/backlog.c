@@ -75,7 +75,7 @@ static void report_backlog(struct storage *st)
 {
 	static const struct limit limit = {
 		COUNT_LIMIT_DISK_BACKLOG, LOG_WARN,
-		"the disk does not keep up, so those who write much are slowed down",
+		"the disk does not keep up, so the heaviest writers are throttled",
 		"Spread the load over more brokers, or give log.dirs a faster disk."
 	};
 	char line[64];

@@ -67,8 +67,8 @@ static void report_failures(struct storage *st, struct checkpointer *c)
 			sync_report_offline(st, failure.slot, failure.err);
 		} else if (failure.err != E_NOSPC && !s->warned) {
 			s->warned = true;
-			storage_say(st, failure.slot, "the producers of a replica could not be written", failure.err,
-				    "A restart reads more of its log until they can.");
+			storage_say(st, failure.slot, "the producer state of a replica could not be saved", failure.err,
+				    "Until it is saved, a restart must read more of the log.");
 		}
 	}
 	c->failures_n = 0;

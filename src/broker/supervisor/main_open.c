@@ -63,7 +63,7 @@ static int listen_to(const char *at, bool patient, int number, const char *setti
 	if (fd >= 0)
 		return proc_place(fd, number);
 	snprintf(hint, sizeof hint, fd == E_EXIST ? "Change %s, or stop the program that uses the port." :
-		 fd == E_PERM ? "Change %s; a port below 1024 needs the right to bind it." :
+		 fd == E_PERM ? "Change %s; a port below 1024 needs CAP_NET_BIND_SERVICE." :
 		 "Change %s to an address of this machine.", setting);
 	return fail(fd, why, NULL, hint);
 }
@@ -152,7 +152,7 @@ static int open_bells(void)
 		int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 
 		if (fd < 0 || proc_place(fd, FD_EVENT + p) != OK)
-			return fail(E_LIMIT, "no descriptors for doorbells", strerror(errno),
+			return fail(E_LIMIT, "no file descriptors for wakeups", strerror(errno),
 				    "Raise the limit of open files.");
 	}
 	if (proc_pair(pair) != OK || proc_place(pair[0], FD_HOLD) != OK || proc_place(pair[1], FD_HAND) != OK)
@@ -233,7 +233,8 @@ static int open_pages(struct keeper *k)
 	}
 	if (err != OK)
 		return fail(err, "cannot make the shared pages", k->h->run_dir,
-			    err == E_NOSPC ? "Make room there (Docker: --shm-size), or set run.dir to another folder." :
+			    err == E_NOSPC ? "Make room there (Docker: --shm-size), or set run.dir to another "
+			    "directory." :
 			    "See run.dir.");
 	close(fd);
 	bell_format(mem, bytes, k->h->limits.parts);
@@ -265,10 +266,11 @@ static int lock(const char *dir, const char *name, int number, const char *setti
 	snprintf(path, sizeof path, "%s/%s", dir, name);
 	int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0640);
 	if (fd < 0) {
-		snprintf(hint, sizeof hint, "%s: check owner and rights of %s, and of what is in it.", strerror(errno),
+		snprintf(hint, sizeof hint, "%s: check the owner and permissions of %s and its "
+		"contents.", strerror(errno),
 			 setting);
 		/* WHY the file: who once started the broker as root finds that the folder is right. */
-		return fail(E_PERM, "cannot write to a folder", access(path, F_OK) == 0 ? path : dir, hint);
+		return fail(E_PERM, "cannot write to a directory", access(path, F_OK) == 0 ? path : dir, hint);
 	}
 	/* A child that a killed supervisor had just forked holds it until it finds that it is alone. */
 	int err, waited_ms = 0;
@@ -278,7 +280,7 @@ static int lock(const char *dir, const char *name, int number, const char *setti
 	if (err != 0) {
 		close(fd);
 		snprintf(hint, sizeof hint, "Stop it, or give this broker its own %s.", setting);
-		return fail(E_PERM, "another broker uses this folder", dir, hint);
+		return fail(E_PERM, "another broker uses this directory", dir, hint);
 	}
 	return proc_place(fd, number);
 }
@@ -328,7 +330,7 @@ void keeper_wipe(struct keeper *k)
 	atomic_store(bell_word(k->bells, BELL_IMAGE_GEN), 0);	/* images name slots of the old table */
 	atomic_store(bell_word(k->bells, BELL_RESET), 0);	/* asked once more, by one who was about to be killed */
 	atomic_fetch_add(bell_word(k->bells, BELL_RESETS), 1);
-	log_os("supervisor", LOG_OS_WARN, "the partition table is made anew", NULL, NULL);
+	log_os("supervisor", LOG_OS_WARN, "the partition table is rebuilt", NULL, NULL);
 }
 
 void keeper_remove_tier_cache(const struct keeper *k)

@@ -93,7 +93,7 @@ static void upgrade_checked(struct keeper *k, int status)
 		log_os("supervisor", LOG_OS_ERROR, code == SUPER_OTHER_LAYOUT ?
 		       "the new release has another layout of shared memory" : "the new release is refused",
 		       k->h->program, code == SUPER_OTHER_LAYOUT ? "Restart the broker." :
-		       "It does not run here, or does not like the settings; the old one goes on.");
+		       "It cannot run here, or rejects the settings; the old release keeps running.");
 }
 
 void keeper_checked(struct keeper *k, int status)

@@ -163,7 +163,7 @@ static void kill_child(struct keeper *k, int child)
 
 	name_child(k, child, what, sizeof what);
 	if (!k->policy.resetting)
-		log_os("supervisor", LOG_OS_WARN, "a process does not answer and is killed", what,
+		log_os("supervisor", LOG_OS_WARN, "a process does not respond and is killed", what,
 		       "See process.hang.timeout.ms.");
 	atomic_store(bell_word(k->bells, BELL_HANGS), k->policy.hangs);
 	if (k->pid[child] > 0)
@@ -175,7 +175,7 @@ static void say_waits(struct keeper *k, int child)
 	char what[64];
 
 	name_child(k, child, what, sizeof what);
-	log_os("supervisor", LOG_OS_WARN, "a process waits for a disk that does not answer, and its clients with it",
+	log_os("supervisor", LOG_OS_WARN, "a process and its clients are blocked by a disk that does not respond",
 	       what, "Look at the disk of log.dirs: the kernel's log may tell more.");
 }
 
@@ -249,7 +249,7 @@ static int how_ended(const struct keeper *k, int status)
 	if (WEXITSTATUS(status) != SUPER_USAGE || access(k->h->settings, F_OK) == 0 || errno != ENOENT)
 		return WEXITSTATUS(status);
 	log_os("supervisor", LOG_OS_ERROR, "the run directory was removed: the broker has to be started again",
-	       k->h->run_dir, "See RemoveIPC in logind.conf(5), or set run.dir to another folder.");
+	       k->h->run_dir, "See RemoveIPC in logind.conf(5), or set run.dir to another directory.");
 	return SUPER_LOST;
 }
 
@@ -310,7 +310,7 @@ static void reap(struct keeper *k)
 		if (pid == k->checker)
 			keeper_checked(k, status);
 		if (pid == k->spare) {
-			log_os("supervisor", LOG_OS_WARN, "the process that waited for a death is gone", NULL, NULL);
+			log_os("supervisor", LOG_OS_WARN, "the spare process has exited", NULL, NULL);
 			spare_lost(k);
 		}
 		for (int i = 0; i < k->policy.n; i++)

@@ -43,14 +43,14 @@ void keeper_become(struct keeper *k)
 	snprintf(path, sizeof path, "%.256s/handover", k->h->run_dir);
 	if (write_list(k, path) != OK || setenv(HOST_HANDOVER, path, 1) != 0) {
 		log_os("supervisor", LOG_OS_ERROR, "cannot write to the run directory", path,
-		       "The old release goes on.");
+		       "The old release keeps running.");
 		return;
 	}
 	log_os("supervisor", LOG_OS_INFO, "the new release takes over", k->h->program, NULL);
 	keep_all(true);
 	execv(k->h->program, k->h->argv);
 	log_os("supervisor", LOG_OS_ERROR, "the new release cannot be executed", strerror(errno),
-	       "The old one goes on.");
+	       "The old release keeps running.");
 	keep_all(false);
 	unsetenv(HOST_HANDOVER);
 	unlink(path);
@@ -90,7 +90,7 @@ int keeper_take_over(struct keeper *k, const char *list, uint64_t now_ms)
 	if (err == OK)
 		err = shm_grow(fd, 0, bytes);	/* the pages of an earlier release may be shorter */
 	if (err != OK || !bell_valid(mem, bytes)) {
-		log_os("supervisor", LOG_OS_ERROR, "cannot take over from the release before", err_text(err), list);
+		log_os("supervisor", LOG_OS_ERROR, "cannot take over from the previous release", err_text(err), list);
 		return err == OK ? E_VERSION : err;
 	}
 	close(fd);

@@ -206,7 +206,7 @@ static void report_unreachable(struct tier_client *c, int err)
 {
 	c->next_connect_us = now_us(c) + RETRY_US;
 	log_failure(c, "tiered data cannot be read, because the tier process is not reachable", err,
-		    "If this lasts, check that this broker has remote.log.storage.system.enable and a store.");
+		    "If this lasts, check that this broker has remote.log.storage.system.enable and a bucket.");
 }
 
 static void on_close(void *user, struct net_conn *conn, int err)

@@ -430,7 +430,7 @@ struct reply *req_encode_reply(struct req *q, const struct wire_type *type, cons
 	struct reply *r = req_reply_begin(q);
 
 	if (wire_encode(type, q->version, obj, &r->buf) != OK || r->buf.bad) {
-		q->w->env->log(q->w->env, 3, "an answer could not be encoded", q->api->name,
+		q->w->env->log(q->w->env, 3, "a response could not be encoded", q->api->name,
 			       "the connection is closed; this is a bug");
 		reply_drop(r);
 		return NULL;

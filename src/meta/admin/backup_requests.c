@@ -316,7 +316,7 @@ static void begin_restore(struct control *x, const struct restore_backup_request
 
 	if (!decode(x, &wire_backup_state, q->state, &state) || uuid_is_zero(&state.source_id) ||
 	    state.producer_base < 0 || state.producer_base > PRODUCER_BASE_MAX) {
-		refuse(ret, KAFKA_INVALID_REQUEST, STR("The request names no backup."));
+		refuse(ret, KAFKA_INVALID_REQUEST, STR("The request does not name a backup."));
 		return;
 	}
 	if (!is_empty(x->m) &&
@@ -327,7 +327,7 @@ static void begin_restore(struct control *x, const struct restore_backup_request
 	/* Two commands ran at once. The topics of the first would get the offsets of the second. */
 	if (now->is_pinned && state.is_pinned &&
 	    (state.snapshot_sequence != now->snapshot_sequence || state.snapshot_random != now->snapshot_random)) {
-		refuse(ret, KAFKA_POLICY_VIOLATION, STR("Another run has begun to restore another point."));
+		refuse(ret, KAFKA_POLICY_VIOLATION, STR("Another run has begun to restore a different restore point."));
 		return;
 	}
 	if (now->is_pinned) {
@@ -639,7 +639,7 @@ static void restore_topic(struct control *x, const struct restore_backup_request
 	/* The topic would come back without its last records. */
 	if (meta_backup_keeps_name(x->m, topic.name, x->now_ms)) {
 		refuse(ret, KAFKA_POLICY_VIOLATION,
-		       STR("The last records of the deleted topic are not in the store yet. Try again soon."));
+		       STR("The last records of the deleted topic are not backed up yet. Try again soon."));
 		return;
 	}
 	bool adopts = state->is_restoring && !state->is_clone && uuid_eq(&download.source_id, &state->backup_id) &&
@@ -706,7 +706,7 @@ static void release_topic(struct control *x, const struct restore_backup_request
 	if (!t || !topic_is_restoring(t->mirror))
 		return;
 	if (!control_is_downloaded(x, t)) {
-		refuse(ret, KAFKA_LEADER_NOT_AVAILABLE, STR("The topic is not whole yet."));
+		refuse(ret, KAFKA_LEADER_NOT_AVAILABLE, STR("The topic is not completely restored yet."));
 		return;
 	}
 	const struct meta_operation *node = meta_operation_by_name(x->m, q->name);
@@ -728,8 +728,9 @@ struct str control_find_restore_obstacle(struct control *x)
 {
 	for (const struct meta_broker *b = x->m->brokers; b < array_end(x->m->brokers, x->m->brokers_n); b++)
 		if (b->registered && !b->details.has_store)
-			return control_num(x, "Broker ", b->id, " has no store. Give every broker "
-					   "remote.log.storage.system.enable=true and the store of the backup.", 0, "");
+			return control_num(x, "Broker ", b->id, " has no backup store. Set "
+					   "remote.log.storage.system.enable=true and configure the backup "
+					   "store on every broker.", 0, "");
 	return STR_NULL;
 }
 

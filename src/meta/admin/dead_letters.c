@@ -33,7 +33,7 @@ struct str control_check_dead_letter_topic(struct control *x, struct str topic)
 	if (str_has_prefix(topic, STR("__")))
 		return STR(DEAD_LETTERS_TOPIC " must not begin with __.");
 	if (topic.len > 0 && control_check_name(x, topic, &why) != KAFKA_NONE)
-		return control_text(x, DEAD_LETTERS_TOPIC " is no valid name of a topic: ", why, "");
+		return control_text(x, DEAD_LETTERS_TOPIC " is not a valid topic name: ", why, "");
 	return STR_NULL;
 }
 
@@ -86,7 +86,8 @@ int16_t control_authorize_dead_letters(struct control *x, struct group_change *c
 	bool sets_topic = is_set_now(change, DEAD_LETTERS_TOPIC);
 
 	if (sets_topic && topic.len > 0 && x->may_write && !x->may_write(x, topic)) {
-		*ret_msg = control_text(x, "Sending dead letters to ", topic, " needs the permission Write on it.");
+		*ret_msg = control_text(x, "Sending dead-letter records to ", topic, " needs the permission "
+										     "Write on it.");
 		return KAFKA_TOPIC_AUTHORIZATION_FAILED;
 	}
 	struct str *kv = control_alloc(x, 2 * ((size_t)change->pairs + 2), sizeof *kv);

@@ -56,7 +56,7 @@ struct str control_find_exchange_obstacle(struct control *x, const struct meta_t
 	if (meta_restore_is_open(&x->m->restore))
 		return STR("The metadata was restored, and not every broker has reported its replicas yet.");
 	if (!control_is_downloaded(x, restored))
-		return STR("The restored topic is not whole yet.");
+		return STR("The restored topic is not complete yet.");
 	for (int32_t p = 0; p < restored->parts_n; p++)
 		if (restored->parts[p].leader < 0)
 			return control_num(x, "Partition ", p, " of the restored topic has no leader.", 0, "");

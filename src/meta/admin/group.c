@@ -42,9 +42,11 @@ static const struct conf_def choices[CHOICES] = {
 	[RENEW] = { .name = GROUP_CONFIG_RENEW, .def = "true", .valid = "", .type = CONF_BOOLEAN,
 		    .doc = "Whether the members of a share group may renew their locks." },
 	[LETTER_TOPIC] = { .name = DEAD_LETTERS_TOPIC, .def = "", .valid = "", .type = CONF_STRING,
-			   .doc = "The topic that gets a dead letter for each record that a share group gives up." },
+			   .doc = "The topic that receives a dead-letter record for each record that a share "
+			   "group gives up on." },
 	[LETTER_COPY] = { .name = DEAD_LETTERS_COPY, .def = "false", .valid = "", .type = CONF_BOOLEAN,
-			  .doc = "Whether a dead letter has the record's key, value and headers." },
+			  .doc = "Whether a dead-letter record contains the original record's key, value and "
+			  "headers." },
 	[DELAY] = { .name = GROUP_CONFIG_DELAY, .def = "0", .valid = "", .type = CONF_LONG,
 		    .doc = "How long a record may wait for the group before moldau health warns. "
 			   "0: the default rules apply. -1: any time." },

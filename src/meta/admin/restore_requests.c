@@ -188,7 +188,7 @@ static int16_t choose_kept_name(struct control *x, struct str wanted, struct res
 	if (str_eq(op->kept_name, op->name) || meta_topic_internal(op->kept_name) ||
 	    !is_name_free(x, op->kept_name, op))
 		return refuse(ret_message, KAFKA_TOPIC_ALREADY_EXISTS,
-			      control_text(x, "The present topic cannot be kept as ", op->kept_name,
+			      control_text(x, "The current topic cannot be renamed to ", op->kept_name,
 					   ", because that name is taken. Choose another name for it."));
 	return control_check_name(x, op->kept_name, ret_message);
 }
@@ -204,7 +204,7 @@ static int16_t plan_take_back(struct control *x, const struct start_restore_requ
 		op->original_id = find_deleted_topic(x, q->name);
 		if (uuid_is_zero(&op->original_id))
 			return refuse(ret_message, KAFKA_TOPIC_ALREADY_EXISTS,
-				      STR("The topic exists. Give the time to take it back to, or another name."));
+				      STR("The topic exists. Give a time to roll it back to, or another name."));
 	}
 	struct str obstacle = find_obstacle_to_take_back(x, present);
 
@@ -228,7 +228,7 @@ static int16_t check_names(struct control *x, const struct start_restore_request
 		return code;
 	if (meta_topic_internal(q->topic) || meta_topic_internal(q->name) || q->is_clone)
 		return refuse(ret_message, KAFKA_INVALID_REQUEST,
-			      STR("The topic is internal, or the options contradict."));
+			      STR("The topic is internal, or the options conflict."));
 	if (holder && !str_eq(holder->op.name, q->name))
 		return refuse(ret_message, KAFKA_TOPIC_ALREADY_EXISTS,
 			      control_text(x, "The restore of ", holder->op.name, " needs that name."));
@@ -257,8 +257,8 @@ static int16_t check_request(struct control *x, const struct uuid *backup_id, co
 
 	/* Advice on the store's settings would suggest that there is a backup to get the topic from. */
 	if (!is_foreign && all_brokers_lack_store(x))
-		obstacle = STR("This cluster has no store, and so no backup. `moldau backup status` says how to turn "
-			       "backups on.");
+		obstacle = STR("This cluster has no backup store, and so no backup. `moldau backup status` "
+			       "says how to turn backups on.");
 	if (obstacle.len >= 0)
 		return refuse(ret_message, KAFKA_POLICY_VIOLATION, obstacle);
 	/* The clusters of a control plane share a store, and must not reach each other's objects. */
@@ -266,7 +266,7 @@ static int16_t check_request(struct control *x, const struct uuid *backup_id, co
 		return refuse(ret_message, KAFKA_POLICY_VIOLATION, STR(RESTORE_MANAGED_REFUSAL));
 	if (q->time_option.len > OPTION_BYTES_MAX || q->at_ms < 0 || q->until_ms < 0 ||
 	    (q->at_ms > 0 && q->until_ms > 0) || (is_whole && (q->name.len > 0 || q->until_ms > 0)))
-		return refuse(ret_message, KAFKA_INVALID_REQUEST, STR("The options of the restore contradict."));
+		return refuse(ret_message, KAFKA_INVALID_REQUEST, STR("The options of the restore conflict."));
 	return is_whole ? KAFKA_NONE : check_names(x, q, ret_message);
 }
 
@@ -494,7 +494,7 @@ static int16_t confirm_removal(struct control *x, const struct restore_operation
 	if (has_removed_topic(x, op))
 		return KAFKA_NONE;
 	return refuse(ret_message, KAFKA_RESOURCE_NOT_FOUND,
-		      STR("An earlier release began this restore, and has changed nothing. Ask for it again."));
+		      STR("An earlier release began this restore, and has changed nothing. Start the restore again."));
 }
 
 static void end_operation(struct control *x, struct restore_operation op, enum restore_stage stage)
@@ -537,7 +537,7 @@ static int16_t exchange_topics(struct control *x, const struct restore_operation
 	struct str obstacle = control_find_exchange_obstacle(x, restored);
 
 	if (!op->is_closing)
-		obstacle = STR("The present topic is still open to transactions.");
+		obstacle = STR("The current topic still accepts transactions.");
 	if (obstacle.len >= 0)
 		return refuse(ret_message, KAFKA_PREFERRED_LEADER_NOT_AVAILABLE, obstacle);
 	control_exchange_topics(x, op, present, restored);
@@ -592,7 +592,7 @@ void control_take_restore_step(struct control *x, const struct restore_backup_re
 		ret->error_code = check_step(x, node, q, &ret->error_message);
 	else if (disturbs_operation(x->m, q))
 		ret->error_code = refuse(&ret->error_message, KAFKA_POLICY_VIOLATION,
-					 STR("The cluster is carrying a restore out; see `moldau backup restores`."));
+					 STR("A restore is in progress; see `moldau backup restores`."));
 	if (ret->error_code != KAFKA_NONE)
 		return;
 	if (node && q->step == RESTORE_EXCHANGE) {

@@ -30,7 +30,8 @@ static void ask_for_take_over(struct control *x, const struct take_over_store_re
 
 	if (!uses_store || !conf_has_store(x->conf)) {
 		ret->error_code = KAFKA_INVALID_REQUEST;
-		ret->error_message = uses_store ? STR("This broker has no store. Configure it first.") :
+		ret->error_message = uses_store ? STR("This broker has no tiered storage bucket. Configure one "
+						      "first.") :
 						  STR("No topic of this cluster has ever been tiered.");
 		return;
 	}

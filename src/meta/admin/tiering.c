@@ -58,9 +58,9 @@ static struct str check_brokers(struct control *x)
 			   "remote log storage.");
 	for (uint32_t i = 0; i < x->m->brokers_n; i++)
 		if (x->m->brokers[i].registered && !x->m->brokers[i].details.has_store)
-			return control_num(x, "Broker ", x->m->brokers[i].id, " has no store for tiered storage. "
-					   "Give it remote.log.storage.system.enable=true and the store of the other "
-					   "brokers.", 0, "");
+			return control_num(x, "Broker ", x->m->brokers[i].id, " has no tiered storage bucket. "
+					   "Give it remote.log.storage.system.enable=true and the bucket of "
+					   "the other brokers.", 0, "");
 	return STR_NULL;
 }
 

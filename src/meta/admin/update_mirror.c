@@ -35,7 +35,8 @@ static bool may_create(struct control *x, const struct update_mirror_request *q,
 {
 	if (!is_valid_name(x, q->name))
 		return refuse(res, KAFKA_INVALID_REQUEST,
-			      STR("A mirror's name has 1 to 128 letters, digits, dots, underscores and hyphens."));
+			      STR("A mirror's name must consist of 1 to 128 letters, digits, dots, underscores "
+				  "and hyphens."));
 	if (x->m->mirrors_n >= MIRRORS_MAX)
 		return refuse(res, KAFKA_POLICY_VIOLATION,
 			      control_num(x, "A cluster can have at most ", MIRRORS_MAX, " mirrors.", 0, ""));
@@ -426,7 +427,7 @@ static void update_topics(struct control *x, const struct update_mirror_request 
 	for (int32_t i = 0; i < q->topics_n; i++) {
 		res->topics[i] = (topic_result){ STR_NULL, STR_NULL };
 		if (named[i] != CONTROL_ONCE || meta_topic_internal(names[i]) || q->topics[i].settings_n > SETTINGS_MAX)
-			res->topics[i].refusal = STR("Its name is reserved, or is there twice.");
+			res->topics[i].refusal = STR("Its name is reserved, or is listed twice.");
 	}
 	create_topics(x, q, res->topics);
 	for (int32_t i = 0; i < q->topics_n && !q->validate_only; i++) {

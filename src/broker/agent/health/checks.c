@@ -282,7 +282,7 @@ static void add_release(struct release_span *span, const char *kind, int32_t id,
 	if (span->lowest != 0 && level >= span->lowest)
 		return;
 	span->lowest = level;
-	snprintf(span->detail, sizeof span->detail, "%s %d has an earlier one than others", kind, (int)id);
+	snprintf(span->detail, sizeof span->detail, "%s %d runs an earlier release than others", kind, (int)id);
 }
 
 static void check_releases(const struct agent *a, const struct quorum_inquiry *inquiry, struct problem_list *list)

@@ -71,7 +71,7 @@ static void begin_log_second(struct group_health *h)
 		return;
 	wording_count(&out, h->unlogged, "line");
 	if (h->unlogged > 0)
-		h->p->env->log(h->p->env, LOG_INFO, "too many groups rebalance for each to be logged", detail,
+		h->p->env->log(h->p->env, LOG_INFO, "too many groups are rebalancing to log each rebalance", detail,
 			       "`moldau groups describe` shows the rebalances of a group.");
 	h->log_second = now_ms(h->p) / 1000;
 	h->log_lines = h->unlogged = 0;

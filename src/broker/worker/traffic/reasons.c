@@ -262,7 +262,8 @@ void reasons_note_frame_length(const struct conn *c, uint32_t length)
 	if (c->session.phase == SESSION_EXCHANGE) {
 		begin(&r, "login", c, STR(""));
 		SET(r.message, "A message of its login was too large for listener %s.", listener_name(c));
-		SET(r.advice, "The last one had %u bytes. Use a smaller token, or raise sasl.server.max.receive.size.",
+		SET(r.advice, "The last message was %u bytes. Use a smaller token, or raise "
+			      "sasl.server.max.receive.size.",
 		    length);
 	} else if (c->traffic.is_identified || c->session.logged_in) {
 		const char *limit = "of socket.request.max.bytes";
@@ -369,7 +370,7 @@ static const char *advise_on_error(int16_t code)
 	case KAFKA_UNKNOWN_TOPIC_OR_PARTITION:
 		return "Create the topic or the partition, or correct the name in the client.";
 	case KAFKA_OFFSET_OUT_OF_RANGE:
-		return "Its auto.offset.reset decides where it goes on. It may have missed records that have expired.";
+		return "Its auto.offset.reset decides where it resumes. It may have missed records that have expired.";
 	case KAFKA_UNKNOWN_MEMBER_ID:
 	case KAFKA_ILLEGAL_GENERATION:
 	case KAFKA_FENCED_MEMBER_EPOCH:
