@@ -90,7 +90,7 @@ static const char *parse_entry(const char *entry, struct pattern patterns[LISTEN
 	if (strcmp(suffix, "+" BROKER_ID) != 0)
 		return "must end with PORT+" BROKER_ID;
 	if (pattern->base_port > UINT16_MAX - CLUSTER_BROKERS_MAX)
-		return "has a port that leaves no room for the ids of all brokers";
+		return "has a port that is too high once the broker ids are added to it";
 	snprintf(pattern->host, sizeof pattern->host, "%.*s", (int)(colon - host), host);
 	json_t *resolved = resolve_host(pattern, CLUSTER_BROKERS_MAX);
 	bool is_host = colon - host <= HOST_CHARS_MAX && advertised_is_host(json_string_value(resolved));

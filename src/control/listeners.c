@@ -102,7 +102,8 @@ const char *listeners_find_warning(const json_t *spec)
 	if (!listeners_are_public(spec) || !listeners_allow_without_acl(spec))
 		return NULL;
 	return "Public access is on while allow.everyone.if.no.acl.found is true: every SCRAM user and client "
-	       "certificate may use whatever has no ACL. Add ACLs, then set it to false in the configuration.";
+	       "certificate can use any resource that has no ACL. Add ACLs, then set the setting to false in the "
+	       "configuration.";
 }
 
 bool listeners_encrypt_replication(const json_t *spec)

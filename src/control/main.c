@@ -138,10 +138,10 @@ static void warn_of_exposure(const struct daemon *d)
 {
 	if (serves_http_to_others(d))
 		log_os("control", LOG_OS_WARN, "the API and the console are served to other machines without TLS",
-		       d->options.listen, "Secrets and sessions can be read on the way. Use this only for tests.");
+		       d->options.listen, "Secrets and sessions can be read in transit. Use this only for tests.");
 	if (d->options.port_range)
 		log_os("control", LOG_OS_WARN, "new clusters listen on all addresses", d->options.port_range,
-		       "One without clientAuthentication is open to whoever reaches these ports.");
+		       "A cluster without clientAuthentication is open to anyone who can reach these ports.");
 }
 
 /* NULL if the key of backups was generated, so that the operator may have no copy of it. */
@@ -260,7 +260,7 @@ static bool check_launcher(struct daemon *d)
 
 		if (!cluster_record_json_port_offset(record) || strcmp(identity, d->control.launcher->identity) == 0)
 			continue;
-		fail_startup(d, "the state has clusters of another launcher", identity[0] ? identity : "local",
+		fail_startup(d, "the state contains clusters of another launcher", identity[0] ? identity : "local",
 			     "Restore launcher, kubernetes-namespace and kubernetes-installation.");
 		return false;
 	}
@@ -531,8 +531,8 @@ static int report_valid_settings(const struct daemon *d)
 
 	if (!d->tiered_storage || tiered_storage_check(d->tiered_storage, why))
 		return puts("moldau-control: the settings are valid") < 0;
-	fprintf(stderr, "moldau-control: the store of tiered storage does not work: %s\n", why);
-	return puts("moldau-control: the settings are valid, but the store failed its check") < 0;
+	fprintf(stderr, "moldau-control: the tiered storage bucket does not work: %s\n", why);
+	return puts("moldau-control: the settings are valid, but the tiered storage bucket failed its check") < 0;
 }
 
 /* For -n: what would make the start fail on this machine. */
@@ -579,7 +579,7 @@ static int enter_data_directory(struct daemon *d, int wait_ms, char *why)
 static bool find_programs(struct daemon *d, char *why)
 {
 	snprintf(why, CONTROL_WHY_BYTES,
-		 "moldau-broker and moldau-quorum must be beside moldau-control or in " SBINDIR);
+		 "moldau-broker and moldau-quorum must be in the same directory as moldau-control or in " SBINDIR);
 	return spawn_find_program("moldau-broker", SBINDIR, d->broker_program, sizeof d->broker_program) &&
 	       spawn_find_program("moldau-quorum", SBINDIR, d->quorum_program, sizeof d->quorum_program);
 }

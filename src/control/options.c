@@ -30,82 +30,110 @@ static const struct setting {
 	const char *fallback, *help;
 } settings[] = {
 	{ "data-dir", AT(data_dir), NULL, "directory of the state and of the clusters' volumes" },
-	{ "listen", AT(listen), "127.0.0.1:9080", "HOST:PORT of the API; off loopback only with TLS or allow-http" },
-	{ "allow-http", AT(allow_http), "false", "serve the API off loopback without TLS; needs no value" },
+	{ "listen", AT(listen), "127.0.0.1:9080",
+	  "HOST:PORT of the API; a non-loopback address needs TLS or allow-http" },
+	{ "allow-http", AT(allow_http), "false", "allow plain HTTP on a non-loopback address; needs no value" },
 	{ "tls-certificate", AT(tls_certificate), NULL, "PEM file of the API's certificate chain" },
-	{ "tls-key", AT(tls_key), NULL, "PEM file of its key" },
-	{ "env-file", AT(env_file), NULL, "receives the access key for AWS clients (DATA-DIR/aws.env)" },
-	{ "access-key-file", AT(access_key_file), NULL, "holds the root key as ID:SECRET ($MOLDAU_ACCESS_KEY)" },
+	{ "tls-key", AT(tls_key), NULL, "PEM file of that certificate's key" },
+	{ "env-file", AT(env_file), NULL, "file to write the access key to, for AWS clients (DATA-DIR/aws.env)" },
+	{ "access-key-file", AT(access_key_file), NULL,
+	  "file that contains the root key as ID:SECRET ($MOLDAU_ACCESS_KEY)" },
 	{ "advertised-host", AT(advertised_host), NULL, "the name at which clients reach new local clusters" },
-	{ "port-range", AT(port_range), NULL, "FIRST-LAST: their client ports, on all addresses" },
-	{ "advertised-ports", AT(advertised_ports), NULL, "PORT,...: the numbers that those have for clients" },
+	{ "port-range", AT(port_range), NULL, "FIRST-LAST: client ports of local clusters, on all addresses" },
+	{ "advertised-ports", AT(advertised_ports), NULL,
+	  "PORT,...: the ports that clients use, if port-range is mapped" },
 	{ "aws-only-options", AT(aws_only_options), "refuse", "store: accept KMS keys and such, without effect" },
 	{ "strict", AT(strict), "false", "refuse what Amazon MSK refuses; needs no value" },
 	{ "region", AT(region), "us-east-1", "the region in ARNs" },
 	{ "separate-regions", AT(separate_regions), "false", "each region has its own resources; needs no value" },
 	{ "account-id", AT(account_id), "000000000000", "the account in ARNs" },
-	{ "max-brokers", AT(max_brokers), "90", "of all clusters together" },
-	{ "ca-file", AT(ca_file), NULL, "receives the CA that clients of clusters trust (DATA-DIR/ca.pem)" },
-	{ "certificate-lifetime-s", AT(certificate_lifetime_s), "31536000", "of the certificates of nodes" },
-	{ "rebalance-after-s", AT(rebalance_after_s), "60", "how long a skew lasts before leaderships move" },
-	{ "rebalance-day-s", AT(rebalance_day_s), "86400", "the length of the days by which replicas move" },
-	{ "change-timeout-s", AT(change_timeout_s), "600", "for a node to serve with a change, or that is undone" },
-	{ "change-trial-s", AT(change_trial_s), "180", "for which the first node serves with a new template or image" },
-	{ "replace-machine-after-s", AT(replace_machine_after_s), "900", "a lost one, on Kubernetes; 0: never" },
+	{ "max-brokers", AT(max_brokers), "90", "maximum number of brokers in all clusters together" },
+	{ "ca-file", AT(ca_file), NULL, "file to write the clusters' CA to, for clients (DATA-DIR/ca.pem)" },
+	{ "certificate-lifetime-s", AT(certificate_lifetime_s), "31536000", "lifetime of the nodes' certificates" },
+	{ "rebalance-after-s", AT(rebalance_after_s), "60", "how long an imbalance must last before leaders move" },
+	{ "rebalance-day-s", AT(rebalance_day_s), "86400",
+	  "length of the day over which load is measured to move replicas" },
+	{ "change-timeout-s", AT(change_timeout_s), "600",
+	  "roll a change back if a node is not ready within this time" },
+	{ "change-trial-s", AT(change_trial_s), "180",
+	  "how long the first node must run with a new template or image" },
+	{ "replace-machine-after-s", AT(replace_machine_after_s), "900",
+	  "how long to wait for a lost Kubernetes machine; 0: forever" },
 	{ "drain-timeout-s", AT(drain_timeout_s), "3600", "how long a node pool's upgrade waits for a drain" },
 	{ "stop-clusters-on-exit", AT(stop_clusters_on_exit), "false", "true: clusters stop when this daemon does" },
-	{ "pid-file", AT(pid_file), NULL, "receives the process id once the API is served" },
+	{ "pid-file", AT(pid_file), NULL, "file to write the process id to, once the API is ready" },
 	{ "log-output", AT(log_output), "stderr", "stderr, syslog or the path of a file" },
 	{ "node-log-max-mib", AT(node_log_max_mib), "0", "the logs of local nodes are rotated at this size; 0: never" },
 	{ "dev-brokers", AT(dev_brokers), NULL, "HOST:PORT,... of the brokers of moldau dev, for the console" },
-	{ "dev-registry", AT(dev_registry), NULL, "the URL of their schema registry, if they run one" },
-	{ "dev-metrics-port", AT(dev_metrics_port), "0", "the port of their /metrics; 0: none" },
+	{ "dev-registry", AT(dev_registry), NULL, "the URL of the dev brokers' schema registry, if any" },
+	{ "dev-metrics-port", AT(dev_metrics_port), "0", "the port of the dev brokers' /metrics; 0: none" },
 	{ "console-cluster", AT(console_cluster), NULL, "the only cluster that the console shows; for moldau console" },
-	{ "store", AT(store), NULL, "HOST:PORT,... of a quorum that holds the state of several replicas" },
-	{ "store-tls-certificate", AT(store_tls_certificate), NULL, "PEM file of the certificate for that quorum" },
-	{ "store-tls-key", AT(store_tls_key), NULL, "PEM file of its key" },
-	{ "store-tls-ca", AT(store_tls_ca), NULL, "PEM file of that quorum's CA" },
+	{ "store", AT(store), NULL, "HOST:PORT,... of the state store that control plane replicas share" },
+	{ "store-tls-certificate", AT(store_tls_certificate), NULL,
+	  "PEM file of the client certificate for the state store" },
+	{ "store-tls-key", AT(store_tls_key), NULL, "PEM file of that certificate's key" },
+	{ "store-tls-ca", AT(store_tls_ca), NULL, "PEM file of the state store's CA" },
 	{ "replica-ip", AT(replica_ip), NULL, "the IP address at which the other replicas reach this one" },
 	{ "launcher", AT(launcher), "local", "where nodes run: local or kubernetes" },
 	{ "cgroup", AT(cgroup), NULL, "local brokers get the limits of their type in cgroups below this one" },
-	{ "tiered-storage", AT(tiered_storage), NULL, "file that names the store of TIERED clusters (DATA-DIR/tier)" },
-	{ "backup-interval-ms", AT(backup_interval_ms), "0", "of new clusters that name none; 0: no backups" },
-	{ "backup-key-file", AT(backup_key_file), NULL, "encrypts the users in backups (DATA-DIR/backup.key)" },
-	{ "backup-key-is-generated", AT(backup_key_is_generated), "false", "true: the root key opens copies too" },
+	{ "tiered-storage", AT(tiered_storage), NULL,
+	  "file that configures the tiered storage bucket (DATA-DIR/tier)" },
+	{ "backup-interval-ms", AT(backup_interval_ms), "0", "default backup interval of new clusters; 0: no backups" },
+	{ "backup-key-file", AT(backup_key_file), NULL,
+	  "key that encrypts the users in backups (DATA-DIR/backup.key)" },
+	{ "backup-key-is-generated", AT(backup_key_is_generated), "false",
+	  "true: the root key can also decrypt the state's copies in the bucket" },
 	{ "channel-defaults", AT(channel_defaults), NULL, "file with the S3 endpoint and the catalog of channels" },
-	{ "kubeconfig", AT(kubernetes.kubeconfig), NULL, "file with the API server (the pod's service account)" },
-	{ "kubernetes-namespace", AT(kubernetes.namespace), NULL, "of all clusters (the credential's own)" },
+	{ "kubeconfig", AT(kubernetes.kubeconfig), NULL,
+	  "kubeconfig file for the API server (the pod's service account)" },
+	{ "kubernetes-namespace", AT(kubernetes.namespace), NULL,
+	  "namespace of all clusters (that of the credentials)" },
 	{ "kubernetes-installation", AT(kubernetes.installation), "moldau", "the label of this daemon's objects" },
 	{ "kubernetes-image", AT(kubernetes.image), NULL, "the container image of nodes" },
 	{ "kubernetes-pod", AT(kubernetes.pod), NULL, "this daemon's pod, whose build the nodes should run" },
-	{ "kubernetes-storage-class", AT(kubernetes.storage_class), NULL, "of volumes (the default class)" },
-	{ "kubernetes-zone-label", AT(kubernetes.zone_label), "topology.kubernetes.io/zone", "of subnets; or none" },
+	{ "kubernetes-storage-class", AT(kubernetes.storage_class), NULL,
+	  "storage class of volumes (the default class)" },
+	{ "kubernetes-zone-label", AT(kubernetes.zone_label), "topology.kubernetes.io/zone",
+	  "node label that subnets are matched to, or none" },
 	{ "kubernetes-resources", AT(kubernetes.resources), "true", "false: pods request no CPU or memory" },
 	{ "kubernetes-pod-spec", AT(kubernetes.pod_spec), "{}", "JSON that is merged into each pod's spec" },
 	{ "kubernetes-templates", AT(kubernetes.templates), "{}", "JSON: labels, annotations and pod templates" },
 	{ "kubernetes-key-classes", AT(kubernetes.key_classes), "{}", "JSON: storage classes by KMS key" },
-	{ "kubernetes-public-service", AT(kubernetes.public_service), "LoadBalancer", "public access; or NodePort" },
-	{ "kubernetes-public-host", AT(kubernetes.public_host), NULL, "where clients reach node ports" },
-	{ "kubernetes-public-annotations", AT(kubernetes.public_access.annotations), "{}", "JSON, for Services" },
-	{ "kubernetes-public-hostname", AT(kubernetes.public_access.hostname), NULL, "with {broker_id} and {cluster}" },
-	{ "kubernetes-public-ranges", AT(kubernetes.public_access.source_ranges), "[]", "JSON: who may connect" },
-	{ "kubernetes-private-ranges", AT(kubernetes.private_access.source_ranges), "[]", "JSON: the same, privately" },
-	{ "kubernetes-private-annotations", AT(kubernetes.private_access.annotations), "{}", "JSON, for its Services" },
-	{ "kubernetes-private-hostname", AT(kubernetes.private_access.hostname), NULL, "as the public one" },
+	{ "kubernetes-public-service", AT(kubernetes.public_service), "LoadBalancer",
+	  "Service type for public access: LoadBalancer or NodePort" },
+	{ "kubernetes-public-host", AT(kubernetes.public_host), NULL, "host at which clients reach node ports" },
+	{ "kubernetes-public-annotations", AT(kubernetes.public_access.annotations), "{}",
+	  "JSON: annotations of public Services" },
+	{ "kubernetes-public-hostname", AT(kubernetes.public_access.hostname), NULL,
+	  "public host name, with {broker_id} and {cluster}" },
+	{ "kubernetes-public-ranges", AT(kubernetes.public_access.source_ranges), "[]",
+	  "JSON: source ranges for public access" },
+	{ "kubernetes-private-ranges", AT(kubernetes.private_access.source_ranges), "[]",
+	  "JSON: source ranges for private access" },
+	{ "kubernetes-private-annotations", AT(kubernetes.private_access.annotations), "{}",
+	  "JSON: annotations of private Services" },
+	{ "kubernetes-private-hostname", AT(kubernetes.private_access.hostname), NULL,
+	  "private host name, with {broker_id} and {cluster}" },
 	{ "kubernetes-user", AT(kubernetes.user), "10001", "the user id of pods; none: the platform's choice" },
-	{ "kubernetes-volume-expansion", AT(kubernetes.volume_expansion), "online", "offline: with a restart" },
+	{ "kubernetes-volume-expansion", AT(kubernetes.volume_expansion), "online",
+	  "online, or offline to restart pods when volumes grow" },
 	{ "kubernetes-force-delete", AT(kubernetes.force_delete), "true", "false: keep the pods of lost machines" },
-	{ "kubernetes-tiered-volume", AT(kubernetes.tiered_volume), "{}", "JSON: the files that tiered-storage names" },
+	{ "kubernetes-tiered-volume", AT(kubernetes.tiered_volume), "{}",
+	  "JSON: volume with the files that tiered-storage names" },
 	{ "kubernetes-tiered-account", AT(kubernetes.tiered_account), NULL, "the service account of TIERED brokers" },
-	{ "kubernetes-channel-secret", AT(kubernetes.channel_secret), NULL, "the files that channel-defaults names" },
-	{ "kubernetes-channel-account", AT(kubernetes.channel_account), NULL, "the service account of such channels" },
+	{ "kubernetes-channel-secret", AT(kubernetes.channel_secret), NULL,
+	  "Secret with the files that channel-defaults names" },
+	{ "kubernetes-channel-account", AT(kubernetes.channel_account), NULL,
+	  "the service account of channels that use channel-defaults" },
 	{ "kubernetes-create-secrets", AT(kubernetes.create_secrets), NULL, "JSON: make these Secrets, and exit" },
-	{ "kubernetes-reset-store", AT(kubernetes.reset_store), NULL, "JSON: remove a store that is stuck, and exit" },
+	{ "kubernetes-reset-store", AT(kubernetes.reset_store), NULL,
+	  "JSON: remove a state store that is stuck, and exit" },
 	{ "backup", AT(backup), NULL, "write the state to this file, or - for stdout, and exit" },
 	{ "restore", AT(restore), NULL, "fill a new state store from such a file, or - for stdin, and exit" },
-	{ "restore-from-bucket", AT(restore_from_bucket), NULL, "the same from the bucket: auto, or a state's id" },
+	{ "restore-from-bucket", AT(restore_from_bucket), NULL,
+	  "restore the state from the bucket: auto, or a state's id" },
 	{ "start-afresh", AT(start_afresh), "false", "true: start with an empty state although clusters exist" },
-	{ "stop-clusters", 0, NULL, "stop the nodes of all clusters and exit; the daemon must not run" },
+	{ "stop-clusters", 0, NULL, "stop the nodes of all clusters and exit; the daemon must not be running" },
 };
 
 #define SETTINGS_N (sizeof settings / sizeof settings[0] - 1)	/* the last row takes no value */
@@ -342,7 +370,7 @@ static const char *find_launcher_problem(const struct options *options)
 				strstr(options->cgroup, "..")))
 		return "cgroup must be a path as in /proc/self/cgroup, without \"..\", and needs launcher local";
 	if (options->store && !options_use_kubernetes(options))
-		return "store needs launcher kubernetes: replicas cannot share local processes";
+		return "store needs launcher kubernetes: control plane replicas cannot share local processes";
 	if (options->store && (!options->store_tls_certificate || !options->store_tls_key || !options->store_tls_ca))
 		return "store needs store-tls-certificate, store-tls-key and store-tls-ca";
 	if (!options_use_kubernetes(options) || options_copy_state(options))
@@ -357,7 +385,7 @@ static const char *find_publication_problem(const struct options *options)
 	int first, last;
 
 	if (!options->advertised_host != !options->port_range)
-		return "advertised-host and port-range go together";
+		return "advertised-host and port-range must be set together";
 	if (!options->advertised_host)
 		return options->advertised_ports ? "advertised-ports needs advertised-host and port-range" : NULL;
 	if (!advertised_is_host(options->advertised_host) || strcmp(options->advertised_host, "0.0.0.0") == 0)
@@ -419,7 +447,7 @@ static const char *find_problem(const struct options *options)
 	const char *colon = strrchr(options->listen, ':');
 
 	if (!options->data_dir || !options->data_dir[0])
-		return "data-dir is not set: the directory of the state and of the clusters' volumes";
+		return "data-dir is not set: it must name the directory for the state and the clusters' volumes";
 	if (!colon || !consists_of(colon + 1, "0123456789", 1, 5))
 		return "listen must be HOST:PORT";
 	if (!consists_of(options->dev_metrics_port, "0123456789", 1, 5) ||
@@ -437,9 +465,9 @@ static const char *find_problem(const struct options *options)
 	if (!consists_of(options->node_log_max_mib, "0123456789", 1, 6))
 		return "node-log-max-mib must be a number from 0 to 999999";
 	if (!!options->backup + !!options->restore + !!options->restore_from_bucket + options->stop_clusters > 1)
-		return "backup, restore, restore-from-bucket and stop-clusters exclude each other";
+		return "backup, restore, restore-from-bucket and stop-clusters cannot be combined";
 	if (!options->tls_certificate != !options->tls_key)
-		return "tls-certificate and tls-key go together";
+		return "tls-certificate and tls-key must be set together";
 	if (!region_is_name(options->region))
 		return "region must consist of lower-case letters, digits and '-', such as us-east-1";
 	if (!consists_of(options->account_id, "0123456789", ACCOUNT_DIGITS, ACCOUNT_DIGITS))

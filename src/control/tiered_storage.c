@@ -101,7 +101,8 @@ static struct tiered_storage *create(const struct properties *list, char *why)
 		ok = set(tiered, list->v[i].name, list->v[i].value, why);
 	ok = ok && set(tiered, SWITCH, "true", why);
 	if (ok && !conf_has_store(tiered->conf)) {
-		snprintf(why, CONTROL_WHY_BYTES, "it names no store. %s", store_settings_missing(tiered->conf));
+		snprintf(why, CONTROL_WHY_BYTES, "it names no bucket or directory. %s",
+			 store_settings_missing(tiered->conf));
 	} else if (ok && store_settings_read(tiered->conf, &tiered->settings, why) == OK) {
 		snprintf(tiered->identity, sizeof tiered->identity, "%s%s/%s", s->root ? "directory:" : "s3://",
 			 s->root ? "" : s->bucket, s->prefix);
@@ -442,7 +443,7 @@ void tiered_storage_resume_sweeps(struct control *control)
 		}
 		json_t *place = json_sprintf("%s in %s", prefix, cluster_record_get_tiered_storage(record));
 
-		log_os("control", LOG_OS_WARN, "late uploads of a deleted cluster may remain in an earlier store",
+		log_os("control", LOG_OS_WARN, "late uploads of a deleted cluster may remain in an earlier bucket",
 		       json_string_value(place), "Delete what is below that prefix.");
 		json_decref(place);
 		prefix[strlen(prefix) - 1] = 0;

@@ -54,7 +54,7 @@ static int revoke_key(const struct cli *c, const struct msk_client *client)
 	int status = msk_call(client, "DELETE", msk_target(KEYS_PATH "/", c->args[1], ""), NULL, &key);
 
 	if (status == CLI_OK && !key) {
-		cli_error("there is no such access key", c->args[1], "\"moldau access-keys list\" shows their ids.");
+		cli_error("there is no such access key", c->args[1], "`moldau access-keys list` shows their ids.");
 		return CLI_FAILED;
 	}
 	if (status == CLI_OK && cli_json(c))
@@ -104,6 +104,7 @@ const struct cli_command cmd_access_keys = {
 	.verbs_n = sizeof verbs / sizeof *verbs,
 	.options = options,
 	.examples = "  . data/aws.env\n"
-		    "  (umask 077; moldau access-keys create viewer --read-only > viewer.env)\n",
+		    "  (umask 077; moldau access-keys create viewer --read-only > viewer.env)\n"
+		    "  moldau access-keys set-policy ID --policy viewer.json\n",
 	.run = run_access_keys_command,
 };

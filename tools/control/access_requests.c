@@ -94,7 +94,7 @@ int access_requests_call(struct access_requests *requests, int32_t broker, int16
 	const void *response = wire_from_json(api->response, call->version, output, arena, &field);
 
 	if (!response)
-		fail("the control plane's response has a member that this command cannot read", field);
+		fail("the control plane's response has a field that this command cannot read", field);
 	memcpy(ret_response, response, api->response->size);
 	return OK;
 }

@@ -80,7 +80,7 @@ static int rotate_cluster(const struct cli *c, const struct msk_client *client)
 					  msk_target(CA_PATH "/rotate/", record_text(cluster, "clusterArn"), ""), NULL,
 					  &response);
 	if (status == CLI_OK && !response) {
-		cli_error("there is no such cluster", c->args[1], "\"moldau ca list\" shows the clusters.");
+		cli_error("there is no such cluster", c->args[1], "`moldau ca list` shows the clusters.");
 		status = CLI_FAILED;
 	}
 	json_decref(state);

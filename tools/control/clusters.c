@@ -7,6 +7,7 @@
 #include "clusters.h"
 #include "control/store/records.h"
 #include "tools/command.h"
+#include "tools/suggest.h"
 
 #define POLL_INTERVAL_MS 50
 #define OPERATIONS_SHOWN 10
@@ -15,7 +16,7 @@
 
 static int report_missing(const struct clusters_command *cmd)
 {
-	cli_error("there is no such cluster", cmd->name, "\"moldau clusters list\" shows the clusters.");
+	cli_error("there is no such cluster", cmd->name, "`moldau clusters list` shows the clusters.");
 	return CLI_FAILED;
 }
 
@@ -90,11 +91,11 @@ int clusters_show_progress(const struct clusters_command *cmd, const char *arn, 
 	snprintf(line, sizeof line, "%s%s%s", record_text(step, "name"), record_get(step, "detail") ? ": " : "",
 		 record_text(step, "detail"));
 	if (step && strcmp(line, previous) != 0) {
-		printable_line(stderr, "  %s", line);
+		suggest_line(stderr, "  %s", line);
 		snprintf(previous, cap, "%s", line);
 		shown = time(NULL);
 	} else if (step && time(NULL) - shown >= CLI_STILL_WAITING_S) {
-		printable_line(stderr, "  still at %s", line);
+		suggest_line(stderr, "  still at %s", line);
 		shown = time(NULL);
 	}
 	if (ret)
@@ -119,16 +120,24 @@ static int wait_while_in_state(const struct clusters_command *cmd, const char *a
 		if (status != CLI_OK)
 			return status;
 		if (time(NULL) > deadline && (!is_patient || cli_has(cmd->cli, "timeout"))) {
-			cli_error("the operation has not finished in time, and goes on", previous,
-				  "Follow it with \"moldau clusters describe\".");
+			char hint[CLUSTERS_HINT_BYTES];
+
+			(void)snprintf(hint, sizeof hint,
+				       "Follow it with `moldau clusters describe %.300s`.",
+				       cmd->name);
+			cli_error("the operation has not finished in time, and is still running", previous, hint);
 			return CLI_FAILED;
 		}
 		poll(NULL, 0, POLL_INTERVAL_MS);
 	}
 	if (status == CLI_OK && strcmp(record_text(*ret, "state"), "FAILED") == 0 &&
 	    !(is_patient && record_get(*ret, "moldauRestore.error"))) {
-		cli_error("the operation failed", record_text(*ret, "stateInfo.message"),
-			  "Remove the cause, and delete the cluster with \"moldau clusters delete\".");
+		char hint[CLUSTERS_HINT_BYTES];
+
+		(void)snprintf(hint, sizeof hint,
+			       "Remove the cause, and delete the cluster with `moldau clusters delete %.300s`.",
+			       cmd->name);
+		cli_error("the operation failed", record_text(*ret, "stateInfo.message"), hint);
 		return CLI_FAILED;
 	}
 	return status;
@@ -207,15 +216,15 @@ static void print_description(const json_t *cluster)
 
 	for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++)
 		if (record_get(cluster, lines[i].path))
-			printable_line(stdout, "%-10s %s", lines[i].label, record_text(cluster, lines[i].path));
+			suggest_line(stdout, "%-10s %s", lines[i].label, record_text(cluster, lines[i].path));
 	clusters_print_auto_scaling(record_get(cluster, "moldauAutoScaling"), spec_get_volume_size(cluster));
 	clusters_print_rebalancing_rules(record_get(cluster, "moldauRebalancingRules"));
 	clusters_print_backup(cluster);
 	for (size_t i = 0; i < json_array_size(record_get(cluster, "moldauProblems")); i++) {
 		const json_t *problem = json_array_get(record_get(cluster, "moldauProblems"), i);
 
-		printable_line(stdout, "%-10s %s (%s)", record_text(problem, "severity"),
-			       record_text(problem, "message"), record_text(problem, "code"));
+		suggest_line(stdout, "%-10s %s (%s)", record_text(problem, "severity"),
+			     record_text(problem, "message"), record_text(problem, "code"));
 	}
 	print_nodes(record_get(cluster, "nodeInfoList"));
 	print_operations(record_get(cluster, "clusterOperationInfoList"));
@@ -307,8 +316,8 @@ static int list_clusters(const struct clusters_command *cmd)
 		const json_t *cluster = json_array_get(clusters, i);
 
 		if (record_get(cluster, "moldauWarning"))
-			printable_line(stderr, "warning: %s: %s", record_text(cluster, "clusterName"),
-				       record_text(cluster, "moldauWarning"));
+			suggest_line(stderr, "warning: %s: %s", record_text(cluster, "clusterName"),
+				     record_text(cluster, "moldauWarning"));
 	}
 	json_decref(clusters);
 	return CLI_OK;
@@ -352,7 +361,8 @@ int clusters_follow_creation(const struct clusters_command *cmd, const char *arn
 
 	if (status == CLI_OK && record_get(cluster, "moldauRestore.error")) {
 		cli_error("the restore is unfinished", record_text(cluster, "moldauRestore.error"),
-			  "Run the command again to go on, or delete the cluster. The backup stays in either case.");
+			  "Fix the cause and repeat the restore to resume it, or delete the cluster. The backup is "
+			  "kept in either case.");
 		status = CLI_FAILED;
 	}
 	if (status == CLI_OK)
@@ -478,7 +488,7 @@ static const struct cli_verb verbs[] = {
 	{ "restore", 1, 1, "NAME", "create a cluster from a backup" },
 	{ "verify-backup", 1, 1, "BACKUP", "read a backup, and check that it is intact" },
 	{ "delete-backup", 1, 1, "BACKUP", "delete a backup" },
-	{ "set-rebalancing-rules", 1, 1, "NAME", "limit when and how fast replicas move" },
+	{ "set-rebalancing-rules", 1, 1, "NAME", "limit which topics are rebalanced, and in which hours" },
 };
 
 static int run_clusters_command(const struct cli *c)
@@ -532,6 +542,22 @@ const struct cli_command cmd_clusters = {
 		    "  moldau clusters describe demo\n"
 		    "  moldau clusters scale demo 6\n"
 		    "  moldau clusters configure demo --set num.partitions=6\n"
+		    "  moldau clusters set-type demo kafka.m5.xlarge\n"
+		    "  moldau clusters set-version demo 4.1.x.kraft\n"
+		    "  moldau clusters set-storage demo 200\n"
+		    "  moldau clusters set-autoscaling demo 500 --target 70\n"
+		    "  moldau clusters set-monitoring demo on\n"
+		    "  moldau clusters set-rebalancing demo on\n"
+		    "  moldau clusters set-rebalancing-rules demo --copy-hours 22-6\n"
+		    "  moldau clusters reboot demo 2\n"
+		    "  moldau clusters upgrade demo\n"
+		    "  moldau clusters set-security demo --auth scram,iam\n"
+		    "  moldau clusters set-registry demo https://registry.example.com\n"
+		    "  moldau clusters set-backup demo 1m --backup-retention 14d\n"
+		    "  moldau clusters verify-backup demo --max-age 10m\n"
+		    "  moldau clusters restore demo-copy --from demo --clone\n"
+		    "  moldau clusters delete demo\n"
+		    "  moldau clusters delete-backup demo\n"
 		    "  moldau clusters attach legacy --command-config client.properties\n",
 	.run = run_clusters_command,
 };

@@ -4,6 +4,8 @@
 
 #include "msk_client.h"
 
+#define CLUSTERS_HINT_BYTES 512	/* for a hint that names the cluster */
+
 struct clusters_command {
 	const struct cli *cli;
 	struct msk_client client;

@@ -7,6 +7,7 @@
 #include "clusters.h"
 #include "json/record.h"
 #include "tools/backup/shortfall.h"
+#include "tools/suggest.h"
 
 #define BACKUPS "/moldau/v1/backups"
 #define POLL_INTERVAL_MS 200
@@ -95,8 +96,8 @@ static void print_backups(const json_t *backups, FILE *to)
 	cli_table_print(table, to);
 	for (size_t i = 0; i < json_array_size(backups); i++)
 		if (record_get(json_array_get(backups, i), "reason"))
-			printable_line(stderr, "warning: %s: %s", record_text(json_array_get(backups, i), "backupId"),
-				       record_text(json_array_get(backups, i), "reason"));
+			suggest_line(stderr, "warning: %s: %s", record_text(json_array_get(backups, i), "backupId"),
+				     record_text(json_array_get(backups, i), "reason"));
 }
 
 int clusters_list_backups(const struct clusters_command *cmd)
@@ -145,7 +146,7 @@ static int find_backup(const struct clusters_command *cmd, const char *word, jso
 	} else if (status == CLI_OK && uuid_parse(str_of(word), &id)) {
 		*ret = json_pack("{s:s}", "backupId", word);
 	} else if (status == CLI_OK) {
-		cli_error("there is no such backup", word, "\"moldau clusters list-backups\" shows the backups.");
+		cli_error("there is no such backup", word, "`moldau clusters list-backups` shows the backups.");
 	}
 	json_decref(matches);
 	return status == CLI_OK && !*ret ? CLI_FAILED : status;
@@ -157,10 +158,12 @@ void clusters_print_kept_backup(const json_t *cluster)
 	char room[32];
 
 	if (backup)
-		printf("Its backup stays for %s. \"moldau clusters restore %s --from %s\" brings it back, and "
-		       "\"moldau clusters delete-backup %s\" removes it.\n",
-		       backup_duration(record_int(backup, "retentionMs"), room), record_text(cluster, "clusterName"),
-		       record_text(backup, "backupId"), record_text(backup, "backupId"));
+		suggest_line(stdout,
+			     "Its backup stays for %s. `moldau clusters restore %s --from %s` restores the cluster, "
+			     "and `moldau clusters delete-backup %s` deletes the backup.",
+			     backup_duration(record_int(backup, "retentionMs"), room),
+			     record_text(cluster, "clusterName"), record_text(backup, "backupId"),
+			     record_text(backup, "backupId"));
 }
 
 /* ---- deleting ---- */
@@ -174,8 +177,8 @@ static void warn_of_newer_records(const json_t *cluster)
 		backup_duration(record_int(backup, "ageMs"), age);
 	if (backup)
 		printable_line(stderr,
-			       "Warning: --force waits for no last restore point. The backup's age is %s, and all "
-			       "newer records are deleted with the volumes.",
+			       "Warning: --force does not wait for a last restore point. The backup's age is %s, and "
+			       "all newer records are deleted with the volumes.",
 			       age);
 }
 
@@ -200,8 +203,12 @@ int clusters_find_deletable(const struct clusters_command *cmd, json_t **ret)
 	if (record_get(*ret, "moldauBackupStatus.ageMs"))
 		snprintf(detail, sizeof detail, "What was written in the last %s would be lost.",
 			 backup_duration(record_int(*ret, "moldauBackupStatus.ageMs"), age));
-	cli_error("the cluster is not deleted, because its backup is behind", detail,
-		  "\"moldau clusters describe\" says why. Add --force to delete it anyway.");
+	char hint[CLUSTERS_HINT_BYTES];
+
+	(void)snprintf(hint, sizeof hint,
+		       "`moldau clusters describe %.300s` says why. Add --force to delete it anyway.",
+		       cmd->name);
+	cli_error("the cluster is not deleted, because its backup is behind", detail, hint);
 	return CLI_FAILED;
 }
 
@@ -217,7 +224,8 @@ static int await_deletion(const struct clusters_command *cmd, const char *id)
 
 		if (backup && (record_get(backup, "reason") || backup_wall_ms() > end_ms)) {
 			cli_error("the backup is not deleted", NULL, record_get(backup, "reason") ?
-				  record_text(backup, "reason") : "The deletion goes on; see the control plane's log.");
+				  record_text(backup, "reason") :
+				  "The deletion continues; see the control plane's log.");
 			status = CLI_FAILED;
 		}
 		json_decref(matches);
@@ -238,8 +246,9 @@ int clusters_delete_backup(const struct clusters_command *cmd)
 				  msk_target(BACKUPS "/", id, cli_has(cmd->cli, "force") ? "?force=true" : ""), NULL,
 				  &response);
 	if (status == CLI_OK && !response) {
-		cli_error("no deleted cluster has this backup", id,
-			  "For one that the control plane does not know, use \"moldau backup delete --from\".");
+		cli_error("this backup does not belong to a deleted cluster", id,
+			  "For a backup that the control plane does not know, use "
+			  "`moldau backup delete --config FILE --from ID`.");
 		status = CLI_FAILED;
 	}
 	if (status == CLI_OK && waits)
@@ -304,7 +313,7 @@ static int read_contents(const struct clusters_command *cmd, const char *id, int
 		snprintf(previous, sizeof previous, "%s", detail);
 		if (status == CLI_OK && !is_reading && !*ret) {
 			cli_error(detail, NULL, strstr(detail, "secrets.key") || strstr(detail, "key of backups") ?
-				  "The key is the control plane's backup-key-file; --without-users needs none." : NULL);
+				  "Check the control plane's backup-key-file, or restore with --without-users." : NULL);
 			status = CLI_FAILED;
 		}
 		json_decref(response);
@@ -336,14 +345,14 @@ static void print_contents(const json_t *contents)
 	const json_t *differences = record_get(contents, "differences");
 	char room[32], time[BACKUP_TIME_BYTES];
 
-	printf("Backup %s: this is its state of %s", record_text(contents, "backup_id"),
+	printf("Backup %s: the cluster as of %s", record_text(contents, "backup_id"),
 	       backup_time(record_int(contents, "time_ms"), time));
 	if (json_is_integer(record_get(contents, "complete_ms")))
 		printf(". Records of the last %s may be missing",
 		       backup_duration(backup_wall_ms() - record_int(contents, "complete_ms"), room));
 	puts(".");
 	if (record_int(contents, "points") > 1)
-		printf("It has %lld restore points, from %s on; --at chooses one.\n",
+		printf("The backup contains %lld restore points, the oldest from %s. Choose one with --at.\n",
 		       (long long)record_int(contents, "points"),
 		       backup_time(record_int(contents, "first_point_ms"), time));
 	print_topics(record_get(contents, "topics"));
@@ -351,9 +360,9 @@ static void print_contents(const json_t *contents)
 	       (int)record_int(contents, "acls"), (int)record_int(contents, "quotas"),
 	       (int)record_int(contents, "users"));
 	for (size_t i = 0; i < json_array_size(differences); i++)
-		printable_line(stdout, "* %s", record_text(json_array_get(differences, i), "message"));
+		suggest_line(stdout, "* %s", record_text(json_array_get(differences, i), "message"));
 	if (json_is_true(record_get(contents, "verified")))
-		puts("Every record was read, and is whole.");
+		puts("Every record was read, and is intact.");
 	shortfall_print_newer_records(record_get(contents, "newer_records"));
 	putchar('\n');
 	fflush(stdout);
@@ -393,8 +402,8 @@ static void print_verification(const json_t *result)
 	const char *state = record_text(result, "state");
 	char time[BACKUP_TIME_BYTES];
 
-	printf("The point of %s is %s: %lld records in %d partitions were read.\n",
-	       backup_time(record_int(result, "time_ms"), time), state,
+	printf("The restore point of %s is %s: %lld records in %d partitions were read.\n",
+	       backup_time(record_int(result, "time_ms"), time), strcmp(state, "whole") == 0 ? "intact" : state,
 	       (long long)record_int(result, "records"), (int)record_int(result, "partitions"));
 	shortfall_print_earlier_losses(record_get(result, "earlier_losses"));
 	shortfall_print_age(record_int(result, "complete_ms"));
@@ -407,7 +416,7 @@ static int report_verification(const struct clusters_command *cmd, json_t *resul
 
 	if (!record_get(result, "ok")) {
 		cli_error("cannot verify the backup", "the control plane has sent no result",
-			  "Check that \"moldau clusters list-backups\" still lists it.");
+			  "Check that `moldau clusters list-backups` still lists it.");
 		return CLI_FAILED;
 	}
 	print_faults(record_get(result, "faults"));
@@ -452,10 +461,10 @@ static int report_contents(const struct clusters_command *cmd, json_t *contents)
 		return CLI_OK;
 	if (json_is_true(record_get(contents, "is_incomplete")))
 		cli_error("the restore point is incomplete", NULL,
-			  "Choose another point with --at. With --accept-loss, all else is restored.");
+			  "Choose another restore point with --at. Or add --accept-loss to restore everything else.");
 	else
 		cli_error("objects of the backup are missing or damaged", NULL,
-			  "Put the objects back. With --accept-loss, all else is restored.");
+			  "Put the objects back. Or add --accept-loss to restore everything else.");
 	return CLI_FAILED;
 }
 

@@ -11,6 +11,7 @@
 #include "control/configuration.h"
 #include "control/control.h"
 #include "json/record.h"
+#include "tools/suggest.h"
 
 #define NAME_BYTES 128
 
@@ -110,7 +111,7 @@ static int remove_settings(const struct cli *c, json_t *settings)
 static int merge_options(const struct cli *c, struct change *change)
 {
 	if (!change->before) {
-		cli_error("cannot read the present settings, so nothing was changed",
+		cli_error("cannot read the current settings, so nothing was changed",
 			  "That needs kafka:DescribeCluster and kafka:DescribeConfigurationRevision.",
 			  "Give a file with all settings instead.");
 		return CLI_FAILED;
@@ -158,7 +159,7 @@ static void show_changes(const struct cli *c, const struct change *change)
 	const char *name;
 
 	if (!change->before)
-		printable_line(stderr, "moldau: warning: the file replaces all present settings, which cannot be read");
+		printable_line(stderr, "moldau: warning: the file replaces all current settings, which cannot be read");
 	json_object_update(all, change->before);
 	json_object_foreach(all, name, value) {
 		const char *old = json_string_value(json_object_get(change->before, name));
@@ -186,7 +187,7 @@ static int check_empty_file(const struct change *change)
 		return CLI_OK;
 	if (!change->before) {
 		cli_error("the file is empty, so nothing was changed",
-			  "The present settings cannot be read, and may keep records or restrict access.", advice);
+			  "The current settings cannot be read, and may extend retention or restrict access.", advice);
 		return CLI_FAILED;
 	}
 	const char *safeguard = clusters_find_safeguard(change->before);
@@ -194,7 +195,9 @@ static int check_empty_file(const struct change *change)
 
 	if (!safeguard)
 		return CLI_OK;
-	(void)snprintf(why, sizeof why, "Without %s, the cluster would keep less or allow more.", safeguard);
+	(void)snprintf(why, sizeof why, "Without %s, the cluster would retain less data or allow more "
+					"access.",
+		       safeguard);
 	cli_error("the file is empty, so nothing was changed", why, advice);
 	return CLI_FAILED;
 }
@@ -278,7 +281,7 @@ static int check_effect(const struct clusters_command *cmd, const struct change 
 	size_t i;
 
 	json_array_foreach(record_get(described, "moldau.configuration.overridden"), i, override) {
-		printable_line(stderr, "moldau: warning: %s", record_text(override, "message"));
+		suggest_line(stderr, "moldau: warning: %s", record_text(override, "message"));
 		is_defeated |= defeats_change(change, override);
 	}
 	/* A file may lack a setting that has moved to `moldau configs`. Only --unset asks for the default. */
@@ -286,13 +289,13 @@ static int check_effect(const struct clusters_command *cmd, const struct change 
 		const char *name = record_text(override, "name");
 
 		if (is_unset(cmd->cli, name) || changes_setting(change, name))
-			printable_line(stderr, "moldau: warning: %s", record_text(override, "message"));
+			suggest_line(stderr, "moldau: warning: %s", record_text(override, "message"));
 		is_defeated |= is_unset(cmd->cli, name);
 	}
 	json_decref(described);
 	if (!is_defeated)
 		return status;
-	cli_error("the cluster has the configuration, but a setting has no effect", NULL,
+	cli_error("the configuration was applied, but a setting has no effect", NULL,
 		  "It takes effect as soon as you remove the value that is named above.");
 	return CLI_FAILED;
 }

@@ -50,8 +50,12 @@ void clusters_print_rebalancing_rules(const json_t *rules)
 int clusters_set_rebalancing_rules(const struct clusters_command *cmd)
 {
 	if (!cli_has(cmd->cli, "exclude") && !cli_has(cmd->cli, "copy-hours")) {
-		cli_error("set-rebalancing-rules needs --exclude or --copy-hours", NULL,
-			  "\"moldau clusters describe\" shows the present rules.");
+		char hint[CLUSTERS_HINT_BYTES];
+
+		(void)snprintf(hint, sizeof hint,
+			       "`moldau clusters describe %.300s` shows the current rules.",
+			       cmd->name);
+		cli_error("set-rebalancing-rules needs --exclude or --copy-hours", NULL, hint);
 		return CLI_USAGE;
 	}
 	json_t *request = build_request(cmd->cli), *cluster = NULL, *response = NULL;
@@ -62,7 +66,7 @@ int clusters_set_rebalancing_rules(const struct clusters_command *cmd)
 				  msk_target("/v1/clusters/", record_text(cluster, "clusterArn"), "/rebalancing/rules"),
 				  json_incref(request), &response);
 	if (status == CLI_OK && !response) {
-		cli_error("the cluster is gone", NULL, NULL);
+		cli_error("the cluster no longer exists", NULL, NULL);
 		status = CLI_FAILED;
 	}
 	if (status == CLI_OK && cli_json(cmd->cli))

@@ -9,6 +9,7 @@
 #include "clusters.h"
 #include "json/record.h"
 #include "os/disk/file_os.h"
+#include "tools/suggest.h"
 
 enum method { METHOD_SCRAM, METHOD_IAM, METHOD_TLS, METHOD_NONE, METHOD_N };
 
@@ -99,7 +100,7 @@ static bool has_method(const json_t *original, const char *name)
 static const char *find_missing_authentication(const json_t *original)
 {
 	if (!json_is_object(original))
-		return "a release before 0.11.0 has made this restore point, without the security settings";
+		return "this restore point is from a release before 0.11.0, and lacks the security settings";
 	/* Its listeners without a login may have been reachable only from a private network. */
 	if (!json_is_true(record_get(original, "is_managed")))
 		return "the original was not a managed cluster";
@@ -210,11 +211,11 @@ static void warn_if_open(const struct clusters_command *cmd)
 	if (clusters_read_back(cmd, &described) != CLI_OK)
 		return;
 	if (json_is_true(record_get(described, "moldau.allowsWithoutAcl")))
-		printable_line(stderr,
-			       "moldau: warning: every user may still use each topic that has no ACL. Add ACLs for "
-			       "your clients, and run: moldau clusters configure %s "
-			       "--set allow.everyone.if.no.acl.found=false",
-			       cmd->name);
+		suggest_line(stderr,
+			     "moldau: warning: every user may still use each topic that has no ACL. Add ACLs for "
+			     "your clients, and run `moldau clusters configure %s --set "
+			     "allow.everyone.if.no.acl.found=false`",
+			     cmd->name);
 	json_decref(described);
 }
 

@@ -33,8 +33,12 @@ static int follow_operation(const struct clusters_command *cmd, const char *arn,
 		json_decref(*ret);
 		*ret = NULL;
 		if (cli_has(cmd->cli, "timeout") && time(NULL) > deadline) {
-			cli_error("the operation has not finished in time, and goes on", previous,
-				  "Follow it with \"moldau clusters describe\".");
+			char hint[CLUSTERS_HINT_BYTES];
+
+			(void)snprintf(hint, sizeof hint,
+				       "Follow it with `moldau clusters describe %.300s`.",
+				       cmd->name);
+			cli_error("the operation has not finished in time, and is still running", previous, hint);
 			return CLI_FAILED;
 		}
 	}
@@ -97,7 +101,7 @@ static int update_number(const struct clusters_command *cmd, const char *path, c
 
 	if (conf_parse_int(str_of(value_argument(cmd)), &number))
 		return run_update(cmd, path, json_pack("{s:I}", member, (json_int_t)number));
-	cli_error("not a number", value_argument(cmd), NULL);
+	cli_error("the value must be a number", value_argument(cmd), NULL);
 	return CLI_USAGE;
 }
 
@@ -106,7 +110,7 @@ static bool parse_switch(const struct clusters_command *cmd, bool *ret)
 	*ret = strcmp(value_argument(cmd), "on") == 0;
 	if (*ret || strcmp(value_argument(cmd), "off") == 0)
 		return true;
-	cli_error("neither on nor off", value_argument(cmd), NULL);
+	cli_error("the value must be on or off", value_argument(cmd), NULL);
 	return false;
 }
 
@@ -141,7 +145,7 @@ int clusters_set_auto_scaling(const struct clusters_command *cmd)
 	int64_t max_gib = 0;
 
 	if (!is_off && !conf_parse_int(str_of(value_argument(cmd)), &max_gib)) {
-		cli_error("neither a number of GiB nor off", value_argument(cmd), NULL);
+		cli_error("the value must be a number of GiB, or off", value_argument(cmd), NULL);
 		return CLI_USAGE;
 	}
 	int status = clusters_find(cmd, &cluster);
@@ -153,7 +157,7 @@ int clusters_set_auto_scaling(const struct clusters_command *cmd)
 							    "targetPercent", percent ? json_integer(percent) : NULL),
 				  &response);
 	if (status == CLI_OK && !response) {
-		cli_error("the cluster is gone", NULL, NULL);
+		cli_error("the cluster no longer exists", NULL, NULL);
 		status = CLI_FAILED;
 	}
 	if (status == CLI_OK && cli_json(cmd->cli))
@@ -239,10 +243,10 @@ static int check_release(const json_t *release)
 	const char *behind = json_string_value(json_array_get(record_get(release, "nodesBehind"), 0));
 
 	if (behind) {
-		cli_error("a node still runs an earlier release or another image than the control plane", behind,
+		cli_error("a node still runs an earlier release or a different image from the control plane", behind,
 			  "Install the new programs for the nodes, or on Kubernetes wait until Helm has rolled out the "
 			  "control plane. Give each build an image tag of its own, since machines keep the image of a "
-			  "tag that they have pulled. Then run this command again.");
+			  "tag that they have pulled. Then repeat the upgrade.");
 		return CLI_FAILED;
 	}
 	if (strcmp(record_text(release, "controlPlane"), PACKAGE_VERSION) != 0)

@@ -133,7 +133,7 @@ static void on_ready(void *user)
 		return;
 	}
 	(void)fflush(stdout);
-	printable_line(stderr, "Open that link in a browser. Ctrl-C ends the console.");
+	printable_line(stderr, "Open that link in a browser. Ctrl-C stops the console.");
 	printable_line(stderr, "The link works once. For another: (. %s/aws.env && %s console)", server->directory,
 		       program_invocation_name);
 }

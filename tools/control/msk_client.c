@@ -112,7 +112,7 @@ static int interpret_response(int status, const struct buf *body, const char *wh
 	bool is_from_gateway = json_object_get(output, "failure") != NULL;
 	const char *message = record_text(output, is_from_gateway ? "failure" : "message");
 	bool is_denied = is_from_gateway || strcmp(record_text(output, "__type"), "AccessDeniedException") == 0;
-	char text[64];
+	char text[96];
 
 	if (status == 200 && json_is_object(output)) {
 		*ret = output;
@@ -120,11 +120,11 @@ static int interpret_response(int status, const struct buf *body, const char *wh
 	}
 	bool is_missing = status == 404 && strcmp(record_text(output, "__type"), "NotFoundException") == 0;
 
-	snprintf(text, sizeof text, "the response has status %d and is not one of MSK's API", status);
+	snprintf(text, sizeof text, "the response has status %d and does not come from an MSK API", status);
 	if (status < 0)
-		cli_error("the control plane cannot be called", why,
+		cli_error("cannot reach the control plane", why,
 			  status == E_PERM ? "Give its CA with --ca-bundle." :
-			  "Start it with ./quickstart or \"moldau dev --control-port 9080\", or check --endpoint-url.");
+			  "Start it with ./quickstart or `moldau dev --control-port 9080`, or check --endpoint-url.");
 	else if (!is_missing)
 		cli_error("the control plane refused the request", message[0] ? message : text,
 			  status == 403 && !is_denied ? "Load the aws.env file of this control plane." : NULL);

@@ -119,6 +119,8 @@ const struct cli_command cmd_roles = {
 	.verbs = verbs,
 	.verbs_n = sizeof verbs / sizeof *verbs,
 	.options = options,
-	.examples = "  moldau roles create billing --policy billing.json --trust-policy trust.json\n",
+	.examples = "  moldau roles create billing --policy billing.json --trust-policy trust.json\n"
+		    "  moldau roles set-policy billing --read-only\n"
+		    "  moldau roles set-trust-policy billing --trust-policy trust.json\n",
 	.run = run_roles_command,
 };

@@ -139,8 +139,9 @@ bool aws_only_check(struct call *call, const json_t *before, const json_t *after
 				 "encryptedStorageClasses (--kubernetes-key-classes), or leave encryptionAtRest out.",
 				 spec_get_volume_key(after));
 	return call_fail(call, API_BAD_REQUEST, strrchr(first, '.') + 1,
-			 "What works only in AWS is not supported: %s. Leave that out, or start the control plane "
-			 "with --aws-only-options store to have it stored without effect.", names);
+			 "These options work only in AWS and are not supported: %s. Leave them out, or start the "
+			 "control plane with --aws-only-options store to store them without effect.",
+			 names);
 }
 
 json_t *aws_only_format_warning(const json_t *spec)

@@ -120,8 +120,8 @@ bool create_check_broker_count(struct call *call, const char *parameter, const j
 		total += cluster == call->cluster ? 0 : spec_get_number_of_broker_nodes(cluster_get_spec(cluster));
 	if (total > call->control->brokers_max)
 		return call_fail(call, API_BAD_REQUEST, parameter,
-				 "All clusters together may have %d brokers. Delete a cluster first, or raise the "
-				 "setting max-brokers of moldau-control.",
+				 "All clusters together may have at most %d brokers. Delete a cluster first, or raise "
+				 "the setting max-brokers of moldau-control.",
 				 call->control->brokers_max);
 	return true;
 }
@@ -186,9 +186,11 @@ static bool check_name_is_free(struct call *call, const char *name)
 							      why);
 
 	json_decref(local_name);
-	return is_free || call_fail(call, API_CONFLICT, "clusterName", "A cluster named %s already exists, but the "
-				    "control plane's state does not know it: %s. Restore a backup that has it, or "
-				    "choose another name.", name, why);
+	return is_free || call_fail(call, API_CONFLICT, "clusterName",
+				    "A cluster named %s already exists, but the control plane's state does not know "
+				    "it: %s. Restore a state backup that contains the cluster, or choose another "
+				    "name.",
+				    name, why);
 }
 
 static bool check_region(struct call *call)
@@ -202,7 +204,7 @@ static bool check_region(struct call *call)
 
 	json_decref(regions);
 	return n <= REGIONS_MAX ||
-	       call_fail(call, API_BAD_REQUEST, NULL, "Clusters may be in %d regions.", REGIONS_MAX);
+	       call_fail(call, API_BAD_REQUEST, NULL, "Clusters may be in at most %d regions.", REGIONS_MAX);
 }
 
 /* *ret_published is set if the cluster gets ports of the range. */

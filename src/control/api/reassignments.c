@@ -41,7 +41,7 @@ static const char *apply_pattern(struct selection *selection, const char *patter
 					 &result, &offset, NULL);
 
 	if (!code)
-		return "is no regular expression";
+		return "is not a valid regular expression";
 	pcre2_match_data *match = pcre2_match_data_create(1, NULL);
 	pcre2_match_context *limits = pcre2_match_context_create(NULL);
 	bool finished = true;
@@ -133,7 +133,7 @@ static json_t *start_reassignment(struct call *call)
 		call_fail(call, API_BAD_REQUEST, "targetInstanceType", "The cluster has only brokers of type %s. "
 			  "UpdateBrokerType changes their type in place, and their topics stay on them.", type);
 	else if (!selection.meta)
-		call_fail(call, API_UNAVAILABLE, NULL, "The cluster's quorum does not serve.");
+		call_fail(call, API_UNAVAILABLE, NULL, "The cluster's quorum is unavailable.");
 	else if (apply_patterns(call, &selection, "topicsToInclude", true) &&
 		 apply_patterns(call, &selection, "topicsToExclude", false))
 		reassignment = add_reassignment(call, selection.partitions);

@@ -124,7 +124,8 @@ static bool check_name(struct call *call, const char *name)
 	if (is_name_taken(call, name))
 		return call_fail(call, API_CONFLICT, "replicatorName", "A replicator named %s already exists.", name);
 	return json_object_size(store_records(call->control->store, STORE_REPLICATORS)) < REPLICATORS_MAX ||
-	       call_fail(call, API_BAD_REQUEST, "replicatorName", "There may be %d replicators. Delete one first.",
+	       call_fail(call, API_BAD_REQUEST, "replicatorName",
+			 "There can be at most %d replicators. Delete one first.",
 			 REPLICATORS_MAX);
 }
 

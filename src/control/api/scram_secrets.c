@@ -51,9 +51,9 @@ static json_t *associate_secret(struct cluster *cluster, json_t *arn)
 	if (secrets_find_by_user(cluster, secret_get_user_name(secret)))
 		return refuse_secret(arn, "DuplicateUsername", "Another secret of the cluster has this username.");
 	if (json_array_size(cluster_get_scram_secrets(cluster)) >= CLUSTER_USERS_MAX)
-		return refuse_secret(arn, "LimitExceeded", "A cluster may have 1000 secrets.");
+		return refuse_secret(arn, "LimitExceeded", "A cluster may have at most 1000 secrets.");
 	if (json_dumpb(cluster_get_scram_secrets(cluster), NULL, 0, JSON_COMPACT) > ARNS_BYTES_MAX)
-		return refuse_secret(arn, "LimitExceeded", "The ARNs of a cluster's secrets may have 192 KiB.");
+		return refuse_secret(arn, "LimitExceeded", "The ARNs of a cluster's secrets must not exceed 192 KiB.");
 	const char *reason = strict_refuse_secret(cluster->control, secret);
 
 	if (reason)

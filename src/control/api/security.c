@@ -68,7 +68,7 @@ void security_add_defaults(json_t *spec)
 static bool check_authorities(struct call *call, const json_t *spec)
 {
 	const json_t *arns = spec_get_certificate_authority_arn_list(spec);
-	const char *hint = "\"moldau clusters import-ca FILE\" imports a CA and prints its ARN.";
+	const char *hint = "`moldau clusters import-ca FILE` imports a CA and prints its ARN.";
 
 	if (!listeners_accept_certificates(spec))
 		return true;
@@ -141,12 +141,13 @@ static json_t *select_members(const json_t *spec)
 static bool check_change(struct call *call, const json_t *before, const json_t *after)
 {
 	if (listeners_encrypt_replication(before) != listeners_encrypt_replication(after))
-		return call_fail(call, API_BAD_REQUEST, "inCluster", "inCluster cannot be changed after the creation.");
+		return call_fail(call, API_BAD_REQUEST, "inCluster",
+				 "inCluster cannot be changed after the cluster is created.");
 	if (!listeners_accept_unauthenticated(before) && listeners_accept_unauthenticated(after) &&
 	    !record_get(call->input, "clientAuthentication.unauthenticated.enabled"))
 		return call_fail(call, API_BAD_REQUEST, "clientAuthentication",
-				 "This turns off the last way to log in. To open the cluster to everybody, also set "
-				 "clientAuthentication.unauthenticated.enabled to true.");
+				 "This turns off the last authentication method. To open the cluster to everybody, "
+				 "also set clientAuthentication.unauthenticated.enabled to true.");
 	if (json_equal(before, after))
 		return call_fail(call, API_BAD_REQUEST, NULL,
 				 "The request does not include any updates to the security setting of the cluster.");

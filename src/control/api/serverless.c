@@ -35,7 +35,8 @@ json_t *serverless_translate(struct call *call, const json_t *request)
 
 	if (json_is_false(record_get(request, "clientAuthentication.sasl.iam.enabled"))) {
 		call_fail(call, API_BAD_REQUEST, "clientAuthentication",
-			  "A serverless cluster has only IAM. Set clientAuthentication.sasl.iam.enabled to true.");
+			  "A serverless cluster supports only IAM authentication. Set "
+			  "clientAuthentication.sasl.iam.enabled to true.");
 		return NULL;
 	}
 	json_t *zones = json_array();

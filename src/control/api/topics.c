@@ -43,9 +43,9 @@ static const struct meta *resolve_metadata(struct call *call)
 		call_fail(call, API_BAD_REQUEST, "clusterArn", "A cluster in state %s has no topics.",
 			  cluster_get_state(call->cluster));
 	else if (backups_is_closed(call->cluster))
-		call_fail(call, API_BAD_REQUEST, "clusterArn", "The cluster's restore has not ended.");
+		call_fail(call, API_BAD_REQUEST, "clusterArn", "The cluster is still being restored.");
 	else if (!meta)
-		call_fail(call, API_UNAVAILABLE, NULL, "The cluster's quorum does not serve.");
+		call_fail(call, API_UNAVAILABLE, NULL, "The cluster's quorum is unavailable.");
 	return call->status == 0 ? meta : NULL;
 }
 
@@ -307,7 +307,8 @@ void handle_delete_topic(struct call *call)
 	if (meta_topic_internal(str_of(t->name)))
 		call_fail(call, API_BAD_REQUEST, "topicName", "%s is an internal topic.", t->name);
 	else if (channels_count(call->control, call->cluster->arn, t->name) > 0)
-		call_fail(call, API_BAD_REQUEST, "topicName", "The topic %s has a channel. Delete that first.",
+		call_fail(call, API_BAD_REQUEST, "topicName", "The topic %s is used by a channel. Delete the channel "
+							      "first.",
 			  t->name);
 	else if (!allows_deletion(call->cluster))
 		call_fail(call, API_BAD_REQUEST, "topicName",

@@ -85,8 +85,8 @@ static bool check_cluster_is_idle(struct call *call)
 				 cluster_get_state(call->cluster));
 	if (running)
 		return call_fail(call, API_BAD_REQUEST, "clusterArn",
-				 "The cluster is %s: wait until its operation %s has ended, or cancel that.",
-					 running->type->cluster_state,
+				 "The cluster is %s: wait until its operation %s has ended, or cancel the operation.",
+				 running->type->cluster_state,
 				 running->type->name);
 	if (version && !json_equal(version, cluster_json_current_version(call->cluster)))
 		return call_fail(call, API_BAD_REQUEST, "currentVersion",
@@ -228,18 +228,20 @@ static bool check_fewer_brokers(struct call *call, int64_t brokers)
 	char offline[PLAN_NAMES_BYTES];
 
 	if (!meta)
-		return call_fail(call, API_UNAVAILABLE, NULL, "The cluster's quorum does not serve.");
+		return call_fail(call, API_UNAVAILABLE, NULL, "The cluster's quorum is unavailable.");
 	for (uint32_t t = 0; t < meta->topics_n; t++)
 		for (int32_t p = 0; p < meta->topics[t]->parts_n; p++)
 			if (meta_replication_factor(&meta->topics[t]->parts[p]) > brokers)
 				return call_fail(call, API_BAD_REQUEST, "targetNumberOfBrokerNodes",
-						 "Topic %s has %d replicas a partition, which needs as many brokers.",
+						 "Topic %s has a replication factor of %d, so it needs that many "
+						 "brokers.",
 						 meta->topics[t]->name,
-							 meta_replication_factor(&meta->topics[t]->parts[p]));
+						 meta_replication_factor(&meta->topics[t]->parts[p]));
 	if (plan_name_offline(meta, (int32_t)brokers, offline) > 0)
 		return call_fail(call, API_BAD_REQUEST, "targetNumberOfBrokerNodes",
-				 "Partitions without a leader cannot be moved off the brokers that would go: %s. "
-				 "Bring their data back, elect an unclean leader, or delete their topics.", offline);
+				 "Partitions without a leader cannot be moved off the brokers to be removed: %s. Bring "
+				 "their data back, elect an unclean leader, or delete their topics.",
+				 offline);
 	measure_volumes(call->cluster, &total, &largest);
 	if (total / GIB > FILL_MAX * volume_gib * (double)brokers)
 		return call_fail(call, API_BAD_REQUEST, "targetNumberOfBrokerNodes",
@@ -499,7 +501,7 @@ static void resize_volumes(struct call *call, const struct operation_type *type,
 		measure_volumes(call->cluster, &total, &largest);
 	if (largest / GIB > FILL_MAX * (double)gib) {
 		call_fail(call, API_BAD_REQUEST, "volumeSizeGB",
-			  "A broker has %.1f GiB, which is more than %.0f %% of volumeSizeGB.", largest / GIB,
+			  "A broker stores %.1f GiB, which is more than %.0f %% of volumeSizeGB.", largest / GIB,
 			  FILL_MAX * 100);
 		return;
 	}

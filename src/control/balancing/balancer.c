@@ -585,16 +585,17 @@ static json_t *describe_skew(const struct balancer *b)
 			"A disk is filling, and no other broker can take its replicas. Add storage or brokers."));
 	if (load_week_count_days(week) == 0)
 		return render_state("MEASURING", json_sprintf(
-			"The load is uneven. Replicas move when a whole day has been measured; %d %% of it has been.",
+			"The load is uneven. Replicas move once a full day of load has been measured (%d %% so far).",
 			(int)(100 * week->today.measured_ms / week->day_ms)));
 	if (b->placement == PLACEMENT_OUTDATED && !rules_allow_copies_now(b->cluster))
 		return render_state("WAITING", json_sprintf("The load is uneven. Replicas move in the hours %s UTC.",
 							    cluster_get_copy_hours(b->cluster)));
 	if (b->placement != PLACEMENT_SETTLED || b->is_even_over_days)
 		return render_state("MEASURING", json_string(
-			"The load is uneven at present. Replicas move if it is so over a whole day."));
+			"The load is uneven at present. Replicas move if it stays uneven over a full day."));
 	return render_state("UNEVEN", json_string(
-		"The load is uneven, and no move is allowed or worth its bytes. Add partitions to busy topics."));
+		"The load is uneven, and no move is both allowed and worth the data that it would copy. Add partitions "
+		"to busy topics."));
 }
 
 static json_t *describe_state(const struct balancer *b)
@@ -616,9 +617,9 @@ static json_t *describe_state(const struct balancer *b)
 	if (b->is_stuck)
 		return describe_skew(b);
 	if (b->meter.windows == 0 || load_meter_skewed(&b->meter, 1) != 0)
-		return render_state("MEASURING", json_sprintf("Leaders move when a skew has lasted for %llu s.",
+		return render_state("MEASURING", json_sprintf("Leaders move when an imbalance has lasted for %llu s.",
 							      (unsigned long long)lasting_ms(b) / 1000));
-	return render_state("BALANCED", json_string("No broker has much more than its share."));
+	return render_state("BALANCED", json_string("No broker carries much more than its share of the load."));
 }
 
 json_t *balancer_describe(struct cluster *cluster)

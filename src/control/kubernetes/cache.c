@@ -23,7 +23,7 @@ static void retry_after_error(struct kube_cache *cache, const char *error)
 	snprintf(detail, sizeof detail, "%s: %s", kube_kinds[cache->kind].plural, error);
 	if (!cache->error[0])
 		log_os("control", LOG_OS_WARN, "cannot watch Kubernetes objects; retrying", detail,
-		       "Clusters serve on meanwhile, and operations wait.");
+		       "Clusters keep serving clients in the meantime, but operations have to wait.");
 	snprintf(cache->error, sizeof cache->error, "%s", error);
 	cache->version[0] = 0;		/* a successful list shows that the server is back */
 	schedule_request(cache, kube_backoff_ms(++cache->failures));

@@ -51,7 +51,7 @@ int kubernetes_ensure_budget(struct launcher *l, const struct cluster *cluster, 
 	if (plan != BUDGET_KEEP)
 		return kube_ensure(&k->objects, KUBE_BUDGET,
 				   manifest_budget(&k->options, cluster, kind, plan == BUDGET_CLOSE), why);
-	snprintf(why, CONTROL_WHY_BYTES, "waiting to see whether the other nodes serve");
+	snprintf(why, CONTROL_WHY_BYTES, "waiting to see whether the other nodes are ready");
 	return E_AGAIN;
 }
 

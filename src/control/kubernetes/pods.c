@@ -74,8 +74,9 @@ static void fence_if_overdue(struct launcher *l, struct node *node, const json_t
 	if (node->serving || (!is_overdue && !mutant(REMOVES_POD_AT_ONCE)))
 		return;
 	if (kubernetes_of(l)->options.keeps_unconfirmed_pods) {
-		snprintf(why, CONTROL_WHY_BYTES, "the kubelet of %.200s does not confirm the end of pod %.100s; "
-			 "once that machine is off, taint it with node.kubernetes.io/out-of-service",
+		snprintf(why, CONTROL_WHY_BYTES, "the kubelet of %.200s does not confirm that pod %.100s has stopped; "
+						 "once that machine is off, taint it with "
+						 "node.kubernetes.io/out-of-service",
 			 record_text(pod, "spec.nodeName"), name);
 		return;
 	}

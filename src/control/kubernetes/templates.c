@@ -378,7 +378,7 @@ static const char *check_member(const char *name, json_t *value, bool is_of_clus
 		return json_is_string(value) ? NULL : "it must be a name";
 	if (!is_of_cluster && strcmp(name, "clusters") == 0)
 		return json_is_object(value) ? NULL : "it must be an object";
-	return "there is no such member";
+	return "there is no such field";
 }
 
 /* cluster is NULL for the layer of all clusters. */

@@ -174,7 +174,9 @@ static void describe_expansion(const json_t *claim, char *ret)
 	const char *name = record_text(claim, "metadata.name");
 
 	snprintf(ret, CONTROL_WHY_BYTES, "claim %s is being expanded%s", name,
-		 pod_has_condition(claim, "FileSystemResizePending") ? ", which ends only while a pod has it" : "");
+		 pod_has_condition(claim, "FileSystemResizePending") ?
+			 ", which can finish only while a pod mounts it" :
+			 "");
 	for (size_t i = 0; i < json_array_size(conditions); i++)
 		if (strstr(record_text(json_array_get(conditions, i), "type"), "ResizeError"))
 			snprintf(ret, CONTROL_WHY_BYTES, "claim %s is not expanded: %s", name,

@@ -91,7 +91,8 @@ static int prepare_channel(struct launcher *l, struct managed_channel *channel, 
 
 	if (!options_of(l)->channel_program) {
 		snprintf(why, CONTROL_WHY_BYTES,
-			 "moldau-channel is not installed. Put it beside moldau-control, and restart that.");
+			 "moldau-channel is not installed. Put it in the same directory as moldau-control, and restart "
+			 "moldau-control.");
 		return E_NOENT;
 	}
 	json_decref(local->configuration);

@@ -141,7 +141,8 @@ int local_check_volume_is_own(const struct cluster *cluster, const char *volume,
 	struct findings findings = { .kafka_id = cluster_get_kafka_cluster_id(cluster) };
 
 	inspect_volume(volume, &findings);
-	snprintf(why, CONTROL_WHY_BYTES, "%.400s has the data of another cluster; move it away, and try again",
+	snprintf(why, CONTROL_WHY_BYTES, "%.400s contains the data of another cluster; move it elsewhere, and try "
+					 "again",
 		 volume);
 	return findings.foreign_volumes == 0 ? OK : E_FOREIGN;
 }
@@ -157,6 +158,6 @@ int local_vacate_directory(struct launcher *l, const struct cluster *cluster, ch
 	if (findings.foreign_volumes > 0)
 		return local_check_volume_is_own(cluster, findings.foreign, why);
 	visit_entries(directory, "run", inspect_process, &findings);
-	snprintf(why, CONTROL_WHY_BYTES, "waiting for brokers to exit that the state does not know");
+	snprintf(why, CONTROL_WHY_BYTES, "waiting for brokers that are not in the control plane's state to exit");
 	return findings.processes == 0 ? OK : E_AGAIN;
 }

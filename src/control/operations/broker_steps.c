@@ -106,7 +106,7 @@ enum step_result step_call_broker(struct operation *op, int16_t key, int16_t ver
 	if (caller->outstanding || control_now_ms() < caller->due_ms)
 		return STEP_WAIT;
 	if (!connect_to(caller, 0)) {
-		step_set_detail(op, "waiting for a broker to serve");
+		step_set_detail(op, "waiting for a broker to become available");
 		return STEP_WAIT;
 	}
 	if (caller->due_ms > 0)

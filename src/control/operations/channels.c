@@ -42,7 +42,7 @@ static enum step_result await_process(struct operation *op)
 		return STEP_DONE;
 	}
 	op->is_held_up = has_problem;
-	step_set_detail(op, "channel %s: %s", channel->name, has_problem ? problem.message : "its process starts");
+	step_set_detail(op, "channel %s: %s", channel->name, has_problem ? problem.message : "its process is starting");
 	return STEP_WAIT;
 }
 

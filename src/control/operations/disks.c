@@ -97,7 +97,7 @@ const char *disks_describe(const struct cluster *cluster, const struct meta *met
 	bool failing = disk_of(meta, worst) == META_DISK_FAILING;
 
 	if (bad > 1)
-		snprintf(others, sizeof others, " (%d of %d brokers have a bad one)", bad,
+		snprintf(others, sizeof others, " (%d of %d brokers have a bad disk)", bad,
 			 cluster_count_brokers(cluster));
 	snprintf(ret_message, CONTROL_WHY_BYTES, "%s has a %s disk%s%s", worst->name, failing ? "failing" : "slow",
 		 others, explain_plan(plan_for_node(meta, worst)));

@@ -58,7 +58,7 @@ static struct fault diagnose_node(const struct node *node)
 		what = node->kind == NODE_BROKER ? "stopped sending heartbeats" : "stopped responding";
 	} else if (node->unreachable) {
 		fault.code = "UNREACHABLE";
-		what = node->kind == NODE_BROKER ? "takes no connections" : "cannot reach the quorum's leader";
+		what = node->kind == NODE_BROKER ? "accepts no connections" : "cannot reach the quorum's leader";
 	}
 	if (fault.code)
 		snprintf(fault.message, sizeof fault.message, "%s %s%s%s", node->name, what, log[0] ? "; see " : "",
@@ -121,7 +121,8 @@ static struct fault diagnose_placement(const struct node *node)
 
 	if (separation_may_restart(node) && !operation_find_active(node->cluster)) {
 		fault.code = SEPARATION_CODE;
-		snprintf(fault.message, sizeof fault.message, "%s shares %.253s with a peer, and has room elsewhere",
+		snprintf(fault.message, sizeof fault.message, "%s shares %.253s with a peer, and can run on another "
+							      "machine",
 			 node->name, node_get_machine(node));
 	}
 	return fault;
@@ -190,12 +191,13 @@ static enum step_result fence_faulty_node(struct operation *op)
 	struct node *node = op->node;
 
 	if (facts.state == VOLUME_TERMINATING && plan_volume(&facts) != PLAN_NEW_VOLUME)
-		step_set_detail(op, "%s is not killed, because that would end its volume, which is being deleted and "
-				"may be needed; kill the process in its container, or delete its pod to give the "
-				"volume up", node->name);
+		step_set_detail(op, "%s is not killed, because that would destroy its volume, which is marked for "
+				    "deletion but may still be needed; kill the process in its container, or delete "
+				    "its pod to give the volume up",
+				node->name);
 	else if (node->kind == NODE_BROKER && node->volume_lost && node->serving && meta &&
 		 step_elapsed_ms(op) < LAST_COPY_WAIT_MS && plan_summarize_replicas(meta, node->id).sole_in_sync > 0)
-		step_set_detail(op, "waiting for followers to copy what only this broker has");
+		step_set_detail(op, "waiting for followers to replicate the records that only this broker stores");
 	else
 		monitor_stop_node(node, true);
 	return STEP_WAIT;
@@ -289,7 +291,7 @@ static const char *why_replaced(const struct operation *op, const struct volume_
 	if (facts->is_stranded && op->node->process.is_unmounted)
 		return "the old one does not mount";
 	if (facts->is_stranded)
-		return "the machine of the old one is gone";
+		return "the old volume's machine is gone";
 	if (disks_is_cause(op))
 		return "the old one is on a bad disk";
 	if (state == VOLUME_FORMATTED)
@@ -430,7 +432,7 @@ static enum step_result wait_until_serving(struct operation *op)
 		return STEP_DONE;
 	}
 	if (step_need_metadata(op))
-		step_set_detail(op, "waiting for %s to serve", op->node->name);
+		step_set_detail(op, "waiting for %s to become ready", op->node->name);
 	return STEP_WAIT;
 }
 

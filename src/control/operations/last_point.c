@@ -104,8 +104,9 @@ static enum step_result keep_waiting(struct operation *op, const struct meta *me
 		step_set_detail(op, "making a last restore point");
 	else if (meta)
 		step_set_detail(
-			op, "the last restore point waits for %.*s; `moldau clusters delete --force` does without it",
-			subject.len, subject.p);
+			op,
+			"the last restore point waits for %.*s; to skip it, run `moldau clusters delete %s --force`",
+			subject.len, subject.p, op->cluster->name);
 	step_note_progress(op, (int64_t)control_now_ms());
 	return STEP_WAIT;
 }

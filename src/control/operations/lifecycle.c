@@ -35,7 +35,7 @@ static enum step_result wait_until_serving(struct operation *op, enum node_kind 
 		total++;
 		serving += monitor_surely_serves(node);
 	}
-	step_set_detail(op, "%d of %d %s serve", serving, total, kind == NODE_BROKER ? "brokers" : "quorum nodes");
+	step_set_detail(op, "%d of %d %s are ready", serving, total, kind == NODE_BROKER ? "brokers" : "quorum nodes");
 	return serving == total ? STEP_DONE : STEP_WAIT;
 }
 
@@ -336,7 +336,7 @@ static enum step_result note_claim(struct operation *op)
 		monitor_stop_node(node, true);
 		is_final &= !node->process.running && !(broker && broker->registered);
 	}
-	step_set_detail(op, "finding out whether the cluster owns its objects in the store");
+	step_set_detail(op, "finding out whether the cluster owns its objects in the bucket");
 	if (is_final || !op->cluster->monitor || step_elapsed_ms(op) >= CLAIM_WAIT_MS)
 		tiered_storage_record_claim(op->cluster, is_settled ? meta : NULL);
 	if (!tiered_storage_needs_claim(op->cluster))

@@ -148,7 +148,7 @@ static void resume_if_stopped(struct cluster *cluster)
 			return;
 	for (struct operation *op = cluster->operations; op; op = op->next)
 		if (op->running && op->type->urgent)
-			operation_abort(op, "the whole cluster was stopped");
+			operation_abort(op, "the entire cluster was stopped");
 	operation_begin(cluster, &operation_resume, NULL);
 }
 

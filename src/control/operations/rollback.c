@@ -149,7 +149,7 @@ enum step_result update_undo(struct operation *op)
 	if (result != STEP_DONE)
 		return result;
 	if (configuration_layer_is_due(op->cluster)) {
-		step_set_detail(op, "rolling back: waiting for the cluster's quorum to take the old settings");
+		step_set_detail(op, "rolling back: waiting for the cluster's quorum to accept the old settings");
 		return STEP_WAIT;
 	}
 	bool keeps_code = strcmp(code, "CANCELLED") == 0 || strcmp(code, "PREPARATION_FAILED") == 0;

@@ -159,7 +159,7 @@ static enum step_result restart_next_node(struct operation *op)
 
 	if (!obstacle.node && unproven && unproven != next)
 		obstacle = (struct unready_node){ .node = unproven,
-						  .what = "has to serve for a while (change-trial-s)" };
+						  .what = "must run successfully for a trial period (change-trial-s)" };
 	/* A rollback is complete when no node has the wrong settings, whatever else is wrong with them. */
 	if (!next && (!obstacle.node || operation_is_rolling_back(op))) {
 		report(op, "", NULL);

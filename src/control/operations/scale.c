@@ -94,7 +94,7 @@ static enum step_result start_new_brokers(struct operation *op)
 			return STEP_FAILED;
 		starting += node_get_transient(node);
 	}
-	step_set_detail(op, "%d of %d brokers serve", target_count(op) - starting, target_count(op));
+	step_set_detail(op, "%d of %d brokers are ready", target_count(op) - starting, target_count(op));
 	return starting == 0 ? STEP_DONE : STEP_WAIT;
 }
 
@@ -131,7 +131,7 @@ static enum step_result drain_brokers(struct operation *op)
 		if (is_surplus(op, node)) {
 			ids[options.drained_n++] = node->id;
 		} else if (node->kind == NODE_BROKER && !node->serving && !op->state) {	/* the plan needs it */
-			step_set_detail(op, "waiting for %s to serve", node->name);
+			step_set_detail(op, "waiting for %s to become ready", node->name);
 			return STEP_WAIT;
 		}
 	}

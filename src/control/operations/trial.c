@@ -190,7 +190,7 @@ static bool may_start(const struct node *node, char *why)
 		return false;
 	if (node->kind != NODE_BROKER || security_record_allows_brokers(node->cluster))
 		return true;
-	snprintf(why, CONTROL_WHY_BYTES, "waiting for the quorum, which has the cluster's security settings");
+	snprintf(why, CONTROL_WHY_BYTES, "waiting for the quorum, which stores the cluster's security settings");
 	return false;
 }
 

@@ -132,7 +132,7 @@ enum step_result update_apply_settings(struct operation *op)
 		configuration_layer_request_write(op->cluster);
 	}
 	if (configuration_layer_is_due(op->cluster)) {
-		step_set_detail(op, "waiting for the cluster's quorum to take the settings");
+		step_set_detail(op, "waiting for the cluster's quorum to accept the settings");
 		return STEP_WAIT;
 	}
 	report_effect(op);

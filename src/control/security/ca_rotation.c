@@ -86,7 +86,8 @@ const char *ca_rotation_activate(struct control *control)
 	if (!authority_get_rotation_next(record))
 		return "There is no next CA. Add one first.";
 	if (some_node_waits(control))
-		return "Some nodes are still getting new certificates. Try again when none waits.";
+		return "Some nodes are still getting new certificates. Try again when all nodes have their new "
+		       "certificates.";
 	authority_put_identity(record, activate_next(record, authority_get_identity(record)));
 	certificates_save_server_record(control);
 	return NULL;
@@ -99,7 +100,8 @@ const char *ca_rotation_retire(struct control *control)
 	if (!is_rotating(record))
 		return "There is only one CA.";
 	if (authority_get_rotation_previous(record) && some_node_waits(control))
-		return "Some nodes still have certificates of the previous CA. Try again when none waits.";
+		return "Some nodes still have certificates of the previous CA. Try again when all nodes have their new "
+		       "certificates.";
 	rotation_drop_next(get_rotation(record));
 	rotation_drop_previous(get_rotation(record));
 	certificates_save_server_record(control);
@@ -115,7 +117,7 @@ const char *ca_rotation_begin_for_cluster(struct cluster *cluster)
 	if (is_rotating(cluster->record))
 		return "The cluster's CA is being replaced already.";
 	if (!cluster_is_in_state(cluster, "ACTIVE") || count_waiting_nodes(cluster, false) > 0)
-		return "The cluster must be active, and no node may wait for certificates.";
+		return "The cluster must be active, and no node may be waiting for certificates.";
 	record_random_text(name, NAME_CHARS);
 	rotation_put_next(get_rotation(cluster->record), certificates_create_cluster_authority(name));
 	count_generation(get_rotation(cluster->record));
@@ -144,7 +146,7 @@ void ca_rotation_advance(struct cluster *cluster)
 		rotation_drop_previous(rotation);
 		count_generation(rotation);
 		log_os("control", LOG_OS_INFO, "the CA of a cluster was replaced", cluster->name,
-		       "Take a new backup: earlier ones have the previous CA.");
+		       "Take a new backup: earlier backups contain the previous CA.");
 	}
 	cluster_save(cluster);
 }

@@ -210,7 +210,7 @@ static const char *find_problem(const json_t *backup)
 	if (record_int(backup, "format") > FORMAT)
 		return "a newer release wrote it";
 	if (record_int(backup, "format") != FORMAT || json_object_size(records) == 0)
-		return "it is no backup of moldau-control";
+		return "it is not a moldau-control backup";
 	json_t *digest = compute_digest(records);
 	bool is_intact = json_equal(digest, record_get(backup, "sha256"));
 
@@ -228,9 +228,9 @@ json_t *backup_load(const char *path, char *why)
 	json_error_t error;
 	json_t *backup = strcmp(path, BACKUP_STDIO) == 0 ? json_loadf(stdin, 0, &error) :
 							   json_load_file(path, 0, &error);
-	const char *problem = backup ? find_problem(backup) :
+	const char *problem = backup						     ? find_problem(backup) :
 			      json_error_code(&error) == json_error_cannot_open_file ? strerror(errno) :
-			      "it is incomplete, or no backup of moldau-control";	/* the parser would quote it */
+			      "it is incomplete, or not a moldau-control backup";	/* the parser would quote it */
 
 	if (!problem)
 		return backup;
@@ -262,7 +262,7 @@ static bool check_store_is_new(struct session *s, const json_t *records)
 		json_decref(record);
 		if (is_in_use) {
 			snprintf(s->why, CONTROL_WHY_BYTES,
-				 "the state store is in use (it has %.200s); restore into a new one", path);
+				 "the state store is in use (it contains %.200s); restore into a new one", path);
 			return false;
 		}
 	}
@@ -388,8 +388,8 @@ static void report_logins(json_t *records)
 		else if (table == STORE_SECRETS && secret_get_user_name(record)[0])
 			print_login("user", secret_get_user_name(record), "");
 	}
-	fputs("These can log in now, with their secrets of that time. If you have revoked or changed one since, "
-	      "do that again.\n",
+	fputs("These identities can now authenticate with the secrets that they had at the time of the backup. If you "
+	      "have revoked or changed any of them since, do so again.\n",
 	      stderr);
 }
 

@@ -101,7 +101,7 @@ static json_t *open_block(uint8_t *sealed, size_t bytes, const struct copy_secre
 	derive_key(sealed, secret, key);
 	if (!crypto_os()->decrypt(key, sealed + HEADER_BYTES, len, sealed + HEADER_BYTES + len))
 		return NULL;
-	*ret_problem = "is no backup of moldau-control";
+	*ret_problem = "is not a moldau-control backup";
 	return json_loadb((const char *)sealed + HEADER_BYTES, len, 0, NULL);
 }
 

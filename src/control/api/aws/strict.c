@@ -128,16 +128,16 @@ static const struct {
 	const char *parameter, *reason;
 } rules[] = {
 	{ has_one_subnet, "clientSubnets", "A cluster needs two or three subnets." },
-	{ has_too_many_brokers, "numberOfBrokerNodes", "A cluster without KRaft may have 30 brokers." },
+	{ has_too_many_brokers, "numberOfBrokerNodes", "A cluster without KRaft may have at most 30 brokers." },
 	{ has_unencrypted_sasl, "inCluster", "SASL needs inCluster encryption." },
 	{ has_invalid_express, "instanceType",
 	  "Express brokers need three subnets, and Kafka 3.6, or 3.8 or later; with KRaft, 3.9 or later." },
 	{ has_invalid_tiering, "storageMode", "Tiered storage needs Kafka " FIRST_TIERED_VERSION ", or 3.6.0 or later, "
-	  "and brokers larger than kafka.t3.small." },
+					      "and brokers larger than kafka.t3.small." },
 	{ has_invalid_throughput, "provisionedThroughput", "Provisioned throughput needs at least kafka.m5.4xlarge or "
-	  "kafka.m7g.2xlarge, volumes of 10 GiB, and 250 MiB/s." },
+							   "kafka.m7g.2xlarge, volumes of 10 GiB, and 250 MiB/s." },
 	{ has_invalid_public_access, "publicAccess", "Public access needs Kafka 2.6.0 or later, and with SCRAM or "
-	  "client certificates allow.everyone.if.no.acl.found=false." },
+						     "client certificates allow.everyone.if.no.acl.found=false." },
 	{ has_invalid_vpc_connectivity, "vpcConnectivity",
 	  "VPC connectivity needs Kafka 2.7.1 or later, brokers larger than kafka.t3.small, and authentication." },
 };
@@ -157,9 +157,10 @@ bool strict_check_new_cluster(struct call *call, const char *name, const json_t 
 	return (!strchr(name, '_') || strict_tolerate(call, "clusterName", "A cluster's name cannot contain '_'.")) &&
 	       (!has_vpc_connectivity(spec) ||
 		strict_tolerate(call, "vpcConnectivity.clientAuthentication",
-				"VPC connectivity can be turned on only after the creation.")) &&
+				"VPC connectivity can be turned on only after the cluster is created.")) &&
 	       (!listeners_ask_for_public_access(spec) ||
-		strict_tolerate(call, "publicAccess", "Public access can be turned on only after the creation.")) &&
+		strict_tolerate(call, "publicAccess", "Public access can be turned on only after the cluster is "
+						      "created.")) &&
 	       check_rules(call, NULL, spec);
 }
 

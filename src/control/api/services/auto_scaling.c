@@ -438,8 +438,9 @@ void auto_scaling_dispatch(struct call *call, const struct http_request *request
 	struct shape_error error;
 
 	if (!operation) {
-		call_fail(call, API_UNKNOWN_OPERATION, NULL, "This call is not supported. Of Application Auto Scaling, "
-			  "this installation has the calls for the targets, policies, activities and tags of "
+		call_fail(call, API_UNKNOWN_OPERATION, NULL, "This call is not supported. For Application Auto "
+							     "Scaling, this installation supports the calls for the "
+							     "targets, policies, activities and tags of "
 			  SCALING_DIMENSION ".");
 		return;
 	}

@@ -124,9 +124,10 @@ void handle_update_backup(struct call *call)
 static bool parse_id(struct call *call, struct uuid *ret)
 {
 	if (!uuid_parse(str_of(call->resource), ret) || uuid_is_zero(ret))
-		return call_fail(call, API_BAD_REQUEST, "backupId", "A backup's id has 22 characters.");
+		return call_fail(call, API_BAD_REQUEST, "backupId", "A backup's id must have 22 characters.");
 	return call->control->tiered_storage ||
-	       call_fail(call, API_BAD_REQUEST, "backupId", "This control plane has no store; see tiered-storage.");
+	       call_fail(call, API_BAD_REQUEST, "backupId", "This control plane has no backup store. Configure one "
+							    "with its tiered-storage setting.");
 }
 
 static json_t *render_kept(const struct control *control, const json_t *record)
@@ -210,7 +211,7 @@ void handle_describe_backup(struct call *call)
 	int64_t at_ms = 0;
 
 	if (at && (!conf_parse_int(str_of(at), &at_ms) || at_ms < 1 || at_ms > TIME_MS_MAX)) {
-		call_fail(call, API_BAD_REQUEST, "atMs", "atMs is a time in milliseconds since 1970.");
+		call_fail(call, API_BAD_REQUEST, "atMs", "atMs must be a time in milliseconds since 1970.");
 		return;
 	}
 	json_t *restore = json_object();
@@ -242,7 +243,8 @@ static bool check_is_unused(struct call *call, const struct uuid *id, bool count
 
 	if (reader)
 		return call_fail(call, API_CONFLICT, "backupId",
-				 "The cluster %s is being restored from this backup. Finish that, or delete it.",
+				 "The cluster %s is being restored from this backup. Finish the restore, or delete "
+				 "that cluster.",
 				 reader->name);
 	return !writer ||
 	       call_fail(call, API_CONFLICT, "backupId", "The cluster %s uses this backup. %s", writer->name, advice);
@@ -255,7 +257,7 @@ void handle_delete_backup(struct call *call)
 	if (!parse_id(call, &id) || !check_is_unused(call, &id, true, "Delete the cluster first."))
 		return;
 	if (!kept_find(call->control, &id)) {
-		call_fail(call, API_NOT_FOUND, "backupId", "No deleted cluster has this backup.");
+		call_fail(call, API_NOT_FOUND, "backupId", "This backup does not belong to a deleted cluster.");
 		return;
 	}
 	kept_begin_purge(call->control, &id, is_set_in_query(call, "force"));
@@ -363,7 +365,8 @@ static struct cluster *begin_restore(struct call *call, const struct uuid *id)
 	/* The default of CreateCluster would serve the records of a secured original to everybody. */
 	if (!owner && !spec_get_client_authentication(json_object_get(call->input, "provisioned"))) {
 		call_fail(call, API_BAD_REQUEST, "clientAuthentication",
-			  "This control plane does not know the original, so clientAuthentication is required.");
+			  "This control plane does not know the original cluster, so clientAuthentication is "
+			  "required.");
 		return NULL;
 	}
 	if (!json_is_true(restore_get_clone(call->input)) &&
@@ -409,7 +412,8 @@ static bool resume_restore(struct call *call, json_t *restore)
 		/* To join the running restore would report a point that it does not bring back. */
 		if (asks_for_other_point)
 			return call_fail(call, API_CONFLICT, "atMs",
-					 "The cluster %s is being restored to another point. Delete it to start anew.",
+					 "The cluster %s is being restored to another restore point. Delete the "
+					 "cluster to start again.",
 					 call->cluster->name);
 		return true;
 	}

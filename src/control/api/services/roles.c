@@ -53,7 +53,7 @@ void handle_create_role(struct call *call)
 	if (keys_find_role(control, name)) {
 		call_fail(call, API_CONFLICT, "name", "A role named %s already exists.", name);
 	} else if (json_object_size(store_records(control->store, STORE_ROLES)) >= ROLES_MAX) {
-		call_fail(call, API_BAD_REQUEST, NULL, "There may be %d roles. Delete one first.", ROLES_MAX);
+		call_fail(call, API_BAD_REQUEST, NULL, "There can be at most %d roles. Delete one first.", ROLES_MAX);
 	} else if (access_keys_check_name(call, name) &&
 		   call_check_policy(call, "policy", record_text(call->input, "policy"), POLICY_OF_IDENTITY) &&
 		   call_check_policy(call, "trustPolicy", record_text(call->input, "trustPolicy"),
@@ -153,10 +153,12 @@ void handle_put_provider(struct call *call)
 			  "url must be the issuer of the tokens, which begins with " SCHEME);
 	} else if (!keys) {
 		call_fail(call, API_BAD_REQUEST, "keySet",
-			  "keySet is no JSON Web Key Set with an RSA or EC signing key.");
+			  "keySet must be a JSON Web Key Set with an RSA or EC signing key.");
 	} else if (!find_provider(control, url, id) &&
 		   json_object_size(store_records(control->store, STORE_PROVIDERS)) >= PROVIDERS_MAX) {
-		call_fail(call, API_BAD_REQUEST, NULL, "There may be %d providers. Remove one first.", PROVIDERS_MAX);
+		call_fail(call, API_BAD_REQUEST, NULL, "There can be at most %d providers. Remove one "
+						       "first.",
+			  PROVIDERS_MAX);
 	} else {
 		json_t *arn = json_sprintf("arn:aws:iam::%s:oidc-provider/%s", control->account_id,
 					   url + strlen(SCHEME));

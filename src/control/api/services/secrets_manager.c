@@ -161,7 +161,9 @@ static void add_secret(struct call *call, const char *name)
 static bool check_room(struct call *call)
 {
 	return json_object_size(store_records(call->control->store, STORE_SECRETS)) < SECRETS_MAX ||
-	       call_fail(call, API_INVALID_PARAMETER, NULL, "There may be %d secrets. Delete one first.", SECRETS_MAX);
+	       call_fail(call, API_INVALID_PARAMETER, NULL, "There can be at most %d secrets. Delete one "
+							    "first.",
+			 SECRETS_MAX);
 }
 
 /* As in AWS, a call that is repeated with its token and its value does nothing. */
@@ -330,7 +332,7 @@ static bool check_details_size(struct call *call, const json_t *tags, const char
 {
 	return json_dumpb(tags, NULL, 0, JSON_COMPACT) + strlen(policy) <= DETAILS_BYTES_MAX ||
 	       call_fail(call, API_INVALID_PARAMETER, NULL,
-			 "A secret's tags and resource policy may have %d bytes together.", DETAILS_BYTES_MAX);
+			 "A secret's tags and resource policy must not exceed %d bytes together.", DETAILS_BYTES_MAX);
 }
 
 static bool allows_strangers(const struct call *call, const json_t *secret, const char *policy);
@@ -379,7 +381,7 @@ static void change_tags(struct call *call, json_t *secret)
 		json_array_append(tags, item);
 	}
 	if (json_array_size(tags) > SHAPE_TAGS_MAX) {
-		call_fail(call, API_INVALID_PARAMETER, NULL, "A secret may have %d tags.", SHAPE_TAGS_MAX);
+		call_fail(call, API_INVALID_PARAMETER, NULL, "A secret may have at most %d tags.", SHAPE_TAGS_MAX);
 	} else if (record_get(call->input, "TagKeys") ||
 		   check_details_size(call, tags, secret_get_resource_policy(secret))) {
 		secret_put_tags(secret, json_incref(tags));
@@ -428,7 +430,7 @@ static bool change_user(struct call *call, const json_t *secret, json_t *changed
 static bool commit_versions(struct call *call, json_t *secret, json_t *changed)
 {
 	bool valid = secret_count_labels(changed) <= SECRET_LABELS_MAX ||
-		     call_fail(call, API_LIMIT_EXCEEDED, NULL, "A secret may have %d staging labels.",
+		     call_fail(call, API_LIMIT_EXCEEDED, NULL, "A secret may have at most %d staging labels.",
 			       SECRET_LABELS_MAX);
 
 	if (valid && !json_equal(secret_json_version_id(secret), secret_json_version_id(changed)))
@@ -698,9 +700,10 @@ void secrets_manager_dispatch(struct call *call, const struct http_request *requ
 	struct shape_error error = { .message = "The request is too large for a secret." };
 
 	if (!operation) {
-		call_fail(call, API_UNKNOWN_OPERATION, NULL, "This call is not supported. Of Secrets Manager, this "
-			  "installation has the calls that create, describe, list, update, tag, delete and restore "
-			  "secrets, and those for their versions and resource policies.");
+		call_fail(call, API_UNKNOWN_OPERATION, NULL, "This call is not supported. For Secrets Manager, this "
+							     "installation supports the calls that create, describe, "
+							     "list, update, tag, delete and restore secrets, and those "
+							     "for their versions and resource policies.");
 		return;
 	}
 	if (request->body_len <= REQUEST_BYTES_MAX)

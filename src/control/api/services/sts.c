@@ -101,7 +101,7 @@ static bool check_parameters(struct call *call)
 		return call_fail(call, API_VALIDATION, NULL,
 				 "RoleSessionName must be 2 to 64 letters, digits and +=,.@_-");
 	return strlen(record_text(call->input, "Policy")) <= SESSION_POLICY_BYTES_MAX ||
-	       call_fail(call, API_VALIDATION, NULL, "Policy may have %d bytes.", SESSION_POLICY_BYTES_MAX);
+	       call_fail(call, API_VALIDATION, NULL, "Policy must not exceed %d bytes.", SESSION_POLICY_BYTES_MAX);
 }
 
 /* NULL: there is no such role. */
@@ -296,8 +296,8 @@ void sts_dispatch(struct call *call, const struct http_request *request)
 		get_caller_identity(call);
 	else
 		call_fail(call, API_UNKNOWN_OPERATION, NULL,
-			  "This call is not supported. Of STS, this installation has GetCallerIdentity, AssumeRole and "
-			  WEB_IDENTITY_ACTION ".");
+			  "This call is not supported. For STS, this installation supports GetCallerIdentity, "
+			  "AssumeRole and " WEB_IDENTITY_ACTION ".");
 }
 
 /* ---- XML ---- */

@@ -36,7 +36,8 @@ static int check_dry_run(struct kubernetes_launcher *k, const json_t *store, con
 		return E_AGAIN;
 	}
 	if (!pod_template_allows_dry_run(record_get(store, "spec.template.spec"))) {
-		snprintf(why, CONTROL_WHY_BYTES, "its template has an affinity with which none can be looked for");
+		snprintf(why, CONTROL_WHY_BYTES, "its pod template has an affinity that prevents the search for "
+						 "another machine");
 		return E_AGAIN;
 	}
 	snprintf(pod, sizeof pod, "%s-0", name);
@@ -54,7 +55,7 @@ static int run_placeholder(struct kubernetes_launcher *k, const json_t *store, c
 	const json_t *claim = kube_find(&k->objects, KUBE_CLAIM, format_name(k, name));
 
 	if (json_array_size(record_get(store, "spec.volumeClaimTemplates")) == 0) {
-		snprintf(why, CONTROL_WHY_BYTES, "the store's StatefulSet is missing; run `helm upgrade`");
+		snprintf(why, CONTROL_WHY_BYTES, "the state store's StatefulSet is missing; run `helm upgrade`");
 		return E_AGAIN;
 	}
 	snprintf(why, CONTROL_WHY_BYTES, "the placeholder's claim is being prepared");

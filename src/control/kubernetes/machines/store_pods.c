@@ -297,7 +297,9 @@ static void describe_replacement(const struct kubernetes_launcher *k, const stru
 
 	if (control->lost_machine_ms == 0)
 		snprintf(ret, CONTROL_WHY_BYTES,
-			 "pod %s has no machine; if its own is gone for good, run `kubectl -n %s delete pvc %s`", pod,
+			 "pod %s has no machine; if its machine is permanently gone, run `kubectl -n %s delete pvc "
+			 "%s`",
+			 pod,
 			 k->objects.api.namespace, record_text(claim, "metadata.name"));
 	else if (!is_volume_replaceable(k, index))
 		snprintf(ret, CONTROL_WHY_BYTES,
@@ -305,7 +307,8 @@ static void describe_replacement(const struct kubernetes_launcher *k, const stru
 			 "in its zone, or if the volume is gone for good, run `kubectl -n %s delete pvc %s`",
 			 pod, k->objects.api.namespace, record_text(claim, "metadata.name"));
 	else if (obstacle[0])
-		snprintf(ret, CONTROL_WHY_BYTES, "pod %.100s keeps its volume until there is another place: %.350s",
+		snprintf(ret, CONTROL_WHY_BYTES, "pod %.100s keeps its volume until another machine is available: "
+						 "%.350s",
 			 pod, obstacle);
 	else
 		snprintf(ret, CONTROL_WHY_BYTES, "pod %s has no machine, and gets a new volume after %llu s", pod,
@@ -356,7 +359,7 @@ static void describe_shared_machine(const struct kubernetes_launcher *k, char *r
 		const json_t *other = find_object(k, KUBE_POD, (index + 1) % STORE_NODES);
 
 		if (json_equal(record_get(pod, "spec.nodeName"), record_get(other, "spec.nodeName")))
-			snprintf(ret, CONTROL_WHY_BYTES, "%.128s has %.100s and %.100s, a majority of the state store",
+			snprintf(ret, CONTROL_WHY_BYTES, "%.128s runs %.100s and %.100s, a majority of the state store",
 				 record_text(pod, "spec.nodeName"), record_text(pod, "metadata.name"),
 				 record_text(other, "metadata.name"));
 	}
@@ -391,7 +394,7 @@ static void describe_shared_zone(struct kubernetes_launcher *k, char *ret)
 		int other = (index + 1) % STORE_NODES;
 
 		if (zones[index] && zones[other] && strcmp(zones[index], zones[other]) == 0)
-			snprintf(ret, CONTROL_WHY_BYTES, "%.128s has %.100s and %.100s, a majority of the state store",
+			snprintf(ret, CONTROL_WHY_BYTES, "%.128s runs %.100s and %.100s, a majority of the state store",
 				 zones[index], record_text(find_object(k, KUBE_POD, index), "metadata.name"),
 				 record_text(find_object(k, KUBE_POD, other), "metadata.name"));
 	}

@@ -145,7 +145,7 @@ static size_t describe_situation(const struct node *node, char *ret)
 	if (node->process.is_unmounted)
 		return (size_t)snprintf(ret, CONTROL_WHY_BYTES, "%s " LOST_MACHINE_UNMOUNTED "; ", node->name);
 	return (size_t)snprintf(ret, CONTROL_WHY_BYTES, "the machine with the volume of %s is %s; ", node->name,
-				node->process.is_machine_deleted ? "deleted" : "away");
+				node->process.is_machine_deleted ? "deleted" : "unavailable");
 }
 
 void lost_machine_describe(const struct node *node, char *ret)
@@ -159,7 +159,7 @@ void lost_machine_describe(const struct node *node, char *ret)
 	else if (has_common_cause(node))
 		reason = node->process.is_unmounted ? "several machines are affected" : "several machines are missing";
 	else if (is_needed(node))
-		reason = "its data has too few copies in sync elsewhere";
+		reason = "its partitions have too few in-sync replicas elsewhere";
 	if (reason)
 		snprintf(ret + len, CONTROL_WHY_BYTES - len, "the volume is kept, because %s", reason);
 	else if (node->process.is_unmounted && node->place_obstacle[0])
@@ -169,7 +169,8 @@ void lost_machine_describe(const struct node *node, char *ret)
 		snprintf(ret + len, CONTROL_WHY_BYTES - len, LOST_MACHINE_UNMOUNTED_PLAN,
 			 (unsigned long long)(control->lost_machine_ms / 1000));
 	else if (node->place_obstacle[0])
-		snprintf(ret + len, CONTROL_WHY_BYTES - len, "the volume is kept until there is another place: %.350s",
+		snprintf(ret + len, CONTROL_WHY_BYTES - len, "the volume is kept until another machine is available: "
+							     "%.350s",
 			 node->place_obstacle);
 	else if (node->process.is_machine_deleted)
 		snprintf(ret + len, CONTROL_WHY_BYTES - len, "it is next to get a new volume");

@@ -59,7 +59,8 @@ static bool describe_partition_at_risk(const struct node *node, const struct met
 			if (left > 0 && left >= part->min_isr)
 				continue;
 			snprintf(ret, CONTROL_WHY_BYTES,
-				 "%.128s has %s and broker-%d, and %.250s-%d has too few in-sync replicas without them",
+				 "%.128s runs %s and broker-%d, and %.250s-%d has too few in-sync replicas without "
+				 "them",
 				 node_get_machine(node), node->name, __builtin_ctzll(beside), meta->topics[t]->name, p);
 			return true;
 		}
@@ -75,7 +76,7 @@ bool placement_describe_shared_machine(const struct node *node, const struct met
 		return false;
 	if (node->kind == NODE_BROKER)
 		return describe_partition_at_risk(node, meta, neighbours, ret);
-	snprintf(ret, CONTROL_WHY_BYTES, "%.128s has %s and quorum-%d, a majority of the quorum",
+	snprintf(ret, CONTROL_WHY_BYTES, "%.128s runs %s and quorum-%d, a majority of the quorum",
 		 node_get_machine(node), node->name, __builtin_ctzll(neighbours));
 	return true;
 }
