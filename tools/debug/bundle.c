@@ -213,7 +213,9 @@ static void print_result(const struct bundle *b, const char *file)
 	}
 	for (size_t i = 0; i < json_array_size(b->missing); i++)
 		printable_line(stdout, "missing or incomplete: %s", json_string_value(json_array_get(b->missing, i)));
-	printable_line(stdout, "wrote %s. It has no records, keys or passwords, but it has names and addresses.", file);
+	printable_line(stdout, "wrote %s. It contains no records, keys or passwords, but it does contain "
+			       "names and addresses.",
+		       file);
 }
 
 static int write_bundle(struct bundle *b, const char *file, int archive)
@@ -234,7 +236,8 @@ static int write_bundle(struct bundle *b, const char *file, int archive)
 
 	fs_remove_tree(b->directory);
 	if (status != 0) {
-		cli_error("cannot write the archive", file, "It needs tar and gzip, and room for the file.");
+		cli_error("cannot write the archive", file,
+			  "Check that tar and gzip are installed, and that there is enough free space.");
 		return CLI_FAILED;
 	}
 	print_result(b, file);

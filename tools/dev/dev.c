@@ -117,8 +117,8 @@ static bool choose_quorum_ports(struct dev *d, const struct cli *c)
 		char text[64];
 
 		snprintf(text, sizeof text, "its quorum has %d node%s", n == 1 ? 1 : n / 2, n == 1 ? "" : "s");
-		return die("the folder belongs to another cluster", text,
-			   "give its number as --quorum, or another --dir");
+		return die("the directory belongs to another cluster", text,
+			   "give that number with --quorum, or choose another --dir");
 	}
 	for (int i = 0; i < want; i++) {
 		/* addresses of members are in their log: with several nodes they stay */
@@ -135,7 +135,7 @@ static bool choose_quorum_ports(struct dev *d, const struct cli *c)
 
 		do {
 			if (!dev_probe_port_free(1, 0, &d->ports[i]))
-				return die("no port for the quorum", strerror(errno), NULL);
+				return die("cannot find a free port for the quorum", strerror(errno), NULL);
 			taken = named(d, c, d->ports[i]);
 			for (int k = 0; k < i; k++)
 				taken |= d->ports[k] == d->ports[i];
@@ -143,7 +143,7 @@ static bool choose_quorum_ports(struct dev *d, const struct cli *c)
 	}
 	f = fopen(path, "we");
 	if (f == NULL)
-		return die("the folder cannot be written", path, strerror(errno));
+		return die("cannot write to the directory", path, strerror(errno));
 	for (int i = 0; i < want; i++)
 		fprintf(f, "%d\n", d->ports[i]);
 	fclose(f);
@@ -181,11 +181,11 @@ static bool make_run_dirs(const struct dev *d)
 		int err = shm_mkdir_own(path);
 
 		if (err == E_FOREIGN)
-			return die("the run folder is not safe", path,
-				   "it must be a folder of yours that nobody else can write to; "
+			return die("the run directory is not safe", path,
+				   "it must be a directory that you own and that nobody else can write to; "
 				   "remove it, or choose another --dir");
 		if (err != OK)
-			return die("the run folder cannot be made", path, strerror(errno));
+			return die("cannot create the run directory", path, strerror(errno));
 	}
 	return true;
 }
@@ -203,7 +203,7 @@ static void remove_run_dirs(const struct dev *d)
 		const char *path = broker_run_dir(d, id, storage, sizeof storage);
 
 		if (rmdir(path) != 0 && errno != ENOTEMPTY && errno != ENOENT)
-			cli_error("the run folder stays", path, strerror(errno));
+			cli_error("cannot remove the run directory", path, strerror(errno));
 	}
 }
 
@@ -236,13 +236,13 @@ static bool prepare_dir(struct dev *d, const char *dir)
 	int lock;
 
 	if (shm_mkdir(dir) != OK || realpath(dir, d->dir) == NULL)
-		return die("the folder cannot be made", dir, strerror(errno));
+		return die("cannot create the directory", dir, strerror(errno));
 	snprintf(path, sizeof path, "%s/lock", d->dir);
 	lock = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0640);
 	if (lock < 0)
-		return die("the folder cannot be written", path, strerror(errno));
+		return die("cannot write to the directory", path, strerror(errno));
 	if (flock(lock, LOCK_EX | LOCK_NB) != 0)
-		return die("the folder is in use by another moldau dev", d->dir,
+		return die("the directory is in use by another moldau dev", d->dir,
 			   "choose another --dir");
 	choose_run_dir(d);
 	snprintf(d->variables_path, sizeof d->variables_path, "%s/variables.properties", d->run_dir);
@@ -338,7 +338,7 @@ static bool check_listeners(const struct conf *conf, int port)
 		if (v[i].port == port && covers_loopback(v[i].host))
 			return true;
 	snprintf(why, sizeof why, "one of them has to be 127.0.0.1:%d, or all addresses at that port", port);
-	return die("the listeners do not fit to --port", why, "give the port of listeners as --port");
+	return die("the listeners do not match --port", why, "set --port to the port in the listeners setting");
 }
 
 /* The listeners of Kafka's variables replace --port. The last one, which is ours, always serves 127.0.0.1. */
@@ -486,21 +486,21 @@ static bool check_settings(const struct cli *c, struct dev *d)
 	ok = ok && conf_set(conf, STR("listeners"), str_of(listeners), why) == OK;
 
 	if (ok && conf_apply(conf, &d->variables.kafka.settings, why, NULL, NULL) != OK)
-		ok = die("a setting of the broker is wrong", why, NULL);
+		ok = die("a broker setting is invalid", why, NULL);
 	for (int i = 0; ok && (set = dev_variables_option(&d->variables, c, i)) != NULL; i++) {
 		const char *eq = strchr(set, '=');
 
 		if (!eq)
-			ok = die("--set wants NAME=VALUE", set, NULL);
+			ok = die("--set takes NAME=VALUE", set, NULL);
 		else if (conf_set(conf, (struct str){ set, (int32_t)(eq - set) }, str_of(eq + 1), why) < 0)
-			ok = die("a setting of the broker is wrong", why, "\"man moldau-broker.conf\" lists them.");
+			ok = die("a broker setting is invalid", why, "`man moldau-broker.conf` lists the settings.");
 		else if (d->brokers > 1)
 			ok = check_shared_setting(set);
 	}
 	struct security_settings security = { 0 };
 
 	if (ok && (conf_check(conf, why) != OK || security_settings_read(conf, &security, why) != OK))
-		ok = die("the settings of the broker do not fit", why, NULL);
+		ok = die("the broker settings are inconsistent", why, NULL);
 	ok = ok && plan_startup(d, conf, &security);
 	if (ok)
 		plan_offer(d, conf, &security);
@@ -906,7 +906,7 @@ static int run_dev_command(const struct cli *c)
 	if (control_status != CLI_OK)
 		return control_status;
 	if (d.nodes % 2 == 0) {
-		cli_error("--quorum is 1, 3 or 5",
+		cli_error("--quorum must be 1, 3 or 5",
 			  "an even number survives no more failures than the odd one below it", NULL);
 		return CLI_USAGE;
 	}

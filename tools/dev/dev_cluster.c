@@ -63,7 +63,7 @@ static bool lacks_secret(const struct membership *m)
 static bool refuse_open_quorum(void)
 {
 	return fail("a cluster of several containers with security settings needs a shared secret",
-		    "without it, whoever reaches the quorum could read the brokers' key and change users and ACLs",
+		    "without it, anyone who can reach the quorum could read the brokers' key and change users and ACLs",
 		    SECRET_HINT);
 }
 
@@ -206,7 +206,7 @@ static bool stay_alone(struct dev_cluster *cluster)
 		printable_line(stderr, "moldau: ZooKeeper %s, so this broker is a cluster of its own. For several "
 				       "brokers, run Moldau's image for the ZooKeeper service. For one, remove "
 				       "KAFKA_ZOOKEEPER_CONNECT.",
-			       result == CLAIM_REFUSED ? "wants a login" : "does not respond");
+			       result == CLAIM_REFUSED ? "requires authentication" : "does not respond");
 	cluster->keeps_claim = true;
 	return true;
 }
@@ -292,7 +292,7 @@ static enum claim_result await_zookeeper(struct dev_cluster *cluster, struct kaf
 		if (is_late && !is_quorum_forming(cluster))
 			return result;
 		if (is_late && !was_late)
-			printable_line(stderr, "moldau: still waiting for the quorum in place of ZooKeeper. A new "
+			printable_line(stderr, "moldau: still waiting for the quorum that replaces ZooKeeper. A new "
 					       "quorum needs all its nodes.");
 		else if (attempt == 0)
 			printable_line(stderr, "moldau: waiting up to %lld ms for ZooKeeper at %s:%d",

@@ -65,17 +65,18 @@ int dev_control_configure(struct dev_control *control, const struct cli *c)
 	if (!cli_has(c, "control-port"))
 		return check_no_control_option(c);
 	if (control->port == 0 && !dev_probe_port_free(1, 0, &control->port)) {
-		cli_error("no port for the control plane", strerror(errno), NULL);
+		cli_error("cannot find a free port for the control plane", strerror(errno), NULL);
 		return CLI_FAILED;
 	}
 	snprintf(control->listen, sizeof control->listen, needs_brackets ? "[%.253s]:%d" : "%.253s:%d", host,
 		 control->port);
 	if (net_os_resolve(control->listen, RESOLVE_HERE, &address, &len) != OK) {
-		cli_error("--control-listen is no name or address", host, "Give it without a port, such as 0.0.0.0.");
+		cli_error("--control-listen must be a host name or an IP address", host,
+			  "Give it without a port, such as 0.0.0.0.");
 		return CLI_USAGE;
 	}
 	if (!has_tls && !cli_has(c, "allow-http") && !net_os_is_loopback(control->listen)) {
-		cli_error("--control-listen is not a loopback address, which needs TLS", host,
+		cli_error("--control-listen needs TLS unless it is a loopback address", host,
 			  "Give --control-tls-certificate and --control-tls-key, or for tests --allow-http.");
 		return CLI_USAGE;
 	}
@@ -189,8 +190,9 @@ static void print_console_link(const char *dir, const char *url)
 	if (fscanf(file, "export AWS_ACCESS_KEY_ID=%128s export AWS_SECRET_ACCESS_KEY=%128s", key, secret) == 2) {
 		link_make_token(key, secret, token);
 		fprintf(stderr,
-			"  Open the console (the link works once, for %d minutes; \"%s console\" prints another):\n"
-			"    %s/#token=%s\n\n", LINK_LIFETIME_MINUTES, program_invocation_name, url, token);
+			"  Open the console (the link works once, for %d minutes; `%s console` prints another):\n"
+			"    %s/#token=%s\n\n",
+			LINK_LIFETIME_MINUTES, program_invocation_name, url, token);
 	}
 	fclose(file);
 }

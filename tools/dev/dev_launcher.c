@@ -152,9 +152,9 @@ static void report_fatal_exit(const struct dev_launcher *launcher, const struct 
 	char detail[64];
 
 	snprintf(detail, sizeof detail, "%s %s %d", kinds[process->kind].program,
-		 WIFEXITED(status) ? "ended with status" : "was ended by signal",
+		 WIFEXITED(status) ? "exited with status" : "was killed by signal",
 		 WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
-	cli_error(launcher->ready ? "the cluster cannot go on" : "the cluster could not be started", detail,
+	cli_error(launcher->ready ? "the cluster cannot continue" : "the cluster could not be started", detail,
 		  "its messages are above");
 }
 
@@ -367,7 +367,8 @@ struct dev_process *dev_launcher_add(struct dev_launcher *launcher, enum dev_kin
 
 	must(launcher->n_processes < PROCESSES_MAX);
 	if (!spawn_find_program(kinds[kind].program, SBINDIR, path, sizeof path)) {
-		cli_error("a program is missing", kinds[kind].program, "build or install it beside the moldau command");
+		cli_error("a program is missing", kinds[kind].program,
+			  "build or install it in the same directory as the moldau command");
 		return NULL;
 	}
 	struct dev_process *process = &launcher->processes[launcher->n_processes++];
@@ -415,7 +416,7 @@ void dev_launcher_watch_brokers(struct dev_launcher *launcher, const char *const
 int dev_launcher_run(struct dev_launcher *launcher)
 {
 	if (!open_signal_fd(launcher)) {
-		cli_error("no signalfd", strerror(errno), NULL);
+		cli_error("cannot create a signalfd", strerror(errno), NULL);
 		return CLI_FAILED;
 	}
 	prctl(PR_SET_CHILD_SUBREAPER, 1);

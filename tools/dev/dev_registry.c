@@ -43,8 +43,8 @@ static int choose_port(const struct cli *c, int brokers, bool is_default_on, int
 		if (is_default_on && is_free_on_all(brokers, DEV_REGISTRY_PORT))
 			*ret_port = DEV_REGISTRY_PORT;
 		else if (is_default_on)
-			cli_error("the schema registry stays off, since port 8081 is in use", NULL,
-				  "Choose another with --registry-port, or give --registry-port none.");
+			cli_error("the schema registry is not started, because port 8081 is in use", NULL,
+				  "Choose another port with --registry-port, or give --registry-port none.");
 		return CLI_OK;
 	}
 	if (strcmp(cli_value(c, "registry-port", ""), "none") == 0)
@@ -52,7 +52,7 @@ static int choose_port(const struct cli *c, int brokers, bool is_default_on, int
 	*ret_port = (int)cli_number(c, "registry-port", 0, 0, 65535);
 	if (*ret_port != 0 || dev_probe_port_free(1, 0, ret_port))
 		return CLI_OK;
-	cli_error("no port for the schema registry", strerror(errno), NULL);
+	cli_error("cannot find a free port for the schema registry", strerror(errno), NULL);
 	return CLI_FAILED;
 }
 

@@ -278,7 +278,8 @@ static void report_long_wait(struct dev_startup *startup)
 	if (is_first)
 		return;
 	if (startup->lacks_brokers)
-		fprintf(stderr, "moldau: still waiting for as many brokers as KAFKA_CREATE_TOPICS has replicas\n");
+		fprintf(stderr,
+			"moldau: still waiting for enough brokers for the replication factor in KAFKA_CREATE_TOPICS\n");
 	else if (startup->options.broker_id >= 0 && startup->step < CREATE_TOPICS)
 		fprintf(stderr, "moldau: still waiting for %s. The quorum at %s must run Moldau's image, with the same "
 				SECRET_VARIABLE " if one is set. A new quorum needs all its nodes.\n",

@@ -135,7 +135,7 @@ static bool add_loopback_listener(struct kafka_variables *kafka)
 
 	do {
 		if (!dev_probe_port_free(1, 0, &port)) {
-			cli_error("no port for the inter-broker listener", strerror(errno), NULL);
+			cli_error("cannot find a free port for the inter-broker listener", strerror(errno), NULL);
 			return false;
 		}
 		snprintf(suffix, sizeof suffix, ":%d", port);
@@ -158,7 +158,9 @@ static bool keep_cluster_whole(struct membership *membership)
 	if (membership->kind == MEMBERSHIP_ZOOKEEPER_CLIENT) {
 		printable_line(stderr, "moldau: this container is a cluster of its own, and does not use ZooKeeper");
 	} else if (membership->kind != MEMBERSHIP_ALONE && !is_only_controller) {
-		cli_error("the variables describe one of several containers, but the options a whole cluster", NULL,
+		cli_error("the variables describe one of several containers, but the options describe an "
+			  "entire cluster",
+			  NULL,
 			  "Leave out --brokers, --quorum, --zookeeper-port and --control-port.");
 		return false;
 	}
@@ -327,8 +329,10 @@ static bool load(struct dev_variables *variables, const struct cli *c, const str
 	if (!variables->cluster.is_shared && kafka->has_listeners && !add_loopback_listener(kafka))
 		return false;
 	if (variables->cluster.is_shared && kafka->is_secured && !kafka->membership.secret)
-		printable_line(stderr, "moldau: the quorum admits anybody, as the PLAINTEXT listener does, and ACLs do "
-				       "not apply to it. To close it, set " SECRET_VARIABLE " in all containers.");
+		printable_line(stderr,
+			       "moldau: the quorum accepts any client, as the PLAINTEXT listener does, and ACLs do "
+			       "not apply to it. To secure the quorum, set " SECRET_VARIABLE " in "
+			       "all containers.");
 	set_node_id(kafka);
 	drop_overridden(&kafka->settings, c);
 	variables->marks_directory = true;

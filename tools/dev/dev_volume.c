@@ -84,10 +84,11 @@ static bool check_new_volume(const struct search *search)
 	}
 	if (access(search->volume, W_OK | X_OK) == 0)
 		return true;
-	snprintf(hint, sizeof hint, "Give it to the user %u with chown, or run the container as its owner, such as "
-				    "with `user: root` in a Compose file.",
+	snprintf(hint, sizeof hint,
+		 "Change its owner to user %u with chown, or run the container as its owner, such as "
+		 "with `user: root` in a Compose file.",
 		 (unsigned)geteuid());
-	cli_error("cannot write to the volume for the data", search->volume, hint);
+	cli_error("cannot write to the data volume", search->volume, hint);
 	return false;
 }
 

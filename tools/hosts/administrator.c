@@ -222,7 +222,7 @@ void administrator_follow_password(const struct directory *d)
 	struct auth_user user = make_user(login);
 
 	directory_set_on_brokers(d, ENTRIES_SETTING, administrator_format_entry(&user));
-	hosts_say(d->cli, "A cluster that is set up from these archives has the password of " DIRECTORY_ADMIN " now.");
+	hosts_say(d->cli, "A cluster that is set up from these archives now gets the password in " DIRECTORY_ADMIN ".");
 }
 
 const char *administrator_create(const struct directory *d)
@@ -253,9 +253,9 @@ void administrator_check_profile_is_free(const char *name)
 
 	json_decref(file);
 	if (exists)
-		hosts_fail(CLI_FAILED, hosts_format("the profile %s exists already, for another cluster", name), NULL,
+		hosts_fail(CLI_FAILED, hosts_format("the profile %s already exists, for another cluster", name), NULL,
 			   hosts_format("Choose another name with --profile. If that cluster is gone, run "
-					"\"moldau profile delete %s\".",
+					"`moldau profile delete %s`.",
 					name));
 }
 
@@ -327,7 +327,8 @@ static void update_profile(const struct directory *d, bool has_administrator)
 
 	if (!id || strcmp(id, inventory->id) != 0) {
 		if (profile)
-			hosts_warn("the profile %s belongs to another cluster, and stays so", inventory->profile);
+			hosts_warn("the profile %s belongs to another cluster, so it was not changed",
+				   inventory->profile);
 		json_decref(file);
 		return;
 	}
@@ -420,11 +421,11 @@ void administrator_store_password(const char *path, const char *name, const char
 	const char *const update[] = { "hosts", "update", directory, NULL };
 
 	hosts_write(path, hosts_adopt(properties_edit_set(hosts_read(path), LOGIN_SETTING, login)));
-	printable_line(stderr, "%s has the new password. Give that file to the other administrators.", path);
+	printable_line(stderr, "%s contains the new password. Give that file to the other administrators.", path);
 	if (!fs_exists(hosts_path(directory, DIRECTORY_INVENTORY)))
 		return;
 	if (hosts_run_moldau(update, RUN_INHERIT, &output, &errors) != CLI_OK) {
-		hosts_warn("the hosts' archives get the new password only with the next \"moldau hosts apply\":");
+		hosts_warn("the hosts' archives get the new password only with the next `moldau hosts apply`:");
 		hosts_show_lines(errors);
 	}
 }
@@ -435,7 +436,7 @@ const char *administrator_require_name(const struct directory *d)
 
 	if (!name)
 		hosts_fail(CLI_FAILED, "the brokers have no super user", NULL,
-			   "Run \"moldau hosts update\" with --set super.users=User:admin, and install the archives.");
+			   "Run `moldau hosts update` with --set super.users=User:admin, and install the archives.");
 	return name;
 }
 
@@ -460,10 +461,10 @@ static void await_broker(struct login_check *check, struct endpoint broker)
 			usleep(LOGIN_PAUSE_US);
 	}
 	if (err == E_PERM)
-		hosts_fail(CLI_FAILED, hosts_format("the password is stored, but %s refuses it", endpoint_text(broker)),
+		hosts_fail(CLI_FAILED, hosts_format("the password is stored, but %s rejects it", endpoint_text(broker)),
 			   check->why, "Check that its listener offers SCRAM-SHA-512, and see its log.");
 	if (err != OK)
-		hosts_warn("the new password could not be tried at %s: %s", endpoint_text(broker), check->why);
+		hosts_warn("the new password could not be tested at %s: %s", endpoint_text(broker), check->why);
 }
 
 void administrator_await_login(const struct directory *d)
@@ -481,7 +482,7 @@ void administrator_await_login(const struct directory *d)
 	struct str brokers = str_of(directory_list_brokers(d)), broker;
 
 	if (keystore_os_load(&trust, false, &check.tls, check.why, sizeof check.why) != OK)
-		hosts_fail(CLI_FAILED, "the password is stored, but cannot be tried", check.why, NULL);
+		hosts_fail(CLI_FAILED, "the password is stored, but cannot be tested", check.why, NULL);
 	for (int32_t at = 0; conf_list_next(brokers, &at, &broker);)
 		await_broker(&check, host_settings_find_endpoint(hosts_format("%.*s", broker.len, broker.p), NULL, ""));
 	tls_os_free(check.tls);

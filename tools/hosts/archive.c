@@ -28,7 +28,7 @@ struct bytes archive_pack(const char *directory, const char *last)
 	if (status < 0)
 		why = "The program tar could not be run.";
 	if (archive.bad)
-		why = "A host's files may have 16 MiB together at most.";
+		why = "A host's files must not exceed 16 MiB in total.";
 	if (status != 0 || archive.bad)
 		hosts_fail(CLI_FAILED, hosts_format("cannot make an archive of %s", directory), why,
 			   "Correct that, and run this command again.");

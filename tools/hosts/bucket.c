@@ -60,7 +60,7 @@ static const char *read_credentials_option(const struct cli *c)
 	const char *why = s3_parse_credentials_file(str_of(credentials_csv_convert(hosts_read(path))), &credentials);
 
 	if (why)
-		hosts_fail(CLI_USAGE, "this file has no credentials", hosts_format("%s: %s", path, why),
+		hosts_fail(CLI_USAGE, "this file contains no credentials", hosts_format("%s: %s", path, why),
 			   "Give the CSV file of AWS's console, or the lines aws_access_key_id=... and "
 			   "aws_secret_access_key=...");
 	return format_credentials(&credentials);
@@ -74,7 +74,8 @@ void bucket_check_options(const struct cli *c)
 	if (!has_options(c))
 		return;
 	if (!cli_has(c, "bucket") || !cli_has(c, "bucket-endpoint") || !cli_has(c, "bucket-credentials"))
-		hosts_fail(CLI_USAGE, "--bucket, --bucket-endpoint and --bucket-credentials go together", NULL, NULL);
+		hosts_fail(CLI_USAGE, "--bucket, --bucket-endpoint and --bucket-credentials must be given together",
+			   NULL, NULL);
 	(void)read_credentials_option(c);
 	struct conf *conf = conf_open();
 	int err = conf_set(conf, STR("remote.log.storage.system.enable"), STR("true"), why);
@@ -84,7 +85,7 @@ void bucket_check_options(const struct cli *c)
 			err = conf_set(conf, str_of(options[i].setting), str_of(cli_value(c, options[i].option, "")),
 				       why);
 	if (err != OK || store_settings_read(conf, &settings, why) != OK)
-		hosts_fail(CLI_USAGE, "the options of the bucket are wrong", why, NULL);
+		hosts_fail(CLI_USAGE, "the bucket options are invalid", why, NULL);
 	conf_free(conf);
 }
 
@@ -100,7 +101,7 @@ static void refuse_other_store(const struct directory *d, const struct propertie
 	bool has_other_bucket = bucket && strcmp(bucket, cli_value(d->cli, "bucket", "")) != 0;
 
 	if (has_other_bucket || hosts_setting(present, "rsm.config.storage.root"))
-		hosts_fail(CLI_FAILED, "the cluster has another store already", bucket,
+		hosts_fail(CLI_FAILED, "the cluster already uses another bucket", bucket,
 			   "If nothing is stored there yet, change it with --set " BUCKET_SETTING "=NAME.");
 }
 
@@ -196,8 +197,9 @@ static void take_credentials_option(const struct directory *d)
 		failure = try_credentials(d, wanted);
 	if (failure && !bucket_try(directory_file(d, STORE_CONF))) {
 		hosts_show_lines(failure);
-		hosts_fail(CLI_FAILED, "the bucket works with the present key, but not with the new one",
-			   "Nothing was changed.", "Check the new key and its rights, and run this command again.");
+		hosts_fail(CLI_FAILED, "the bucket works with the current key, but not with the new one",
+			   "Nothing was changed.",
+			   "Check the new key and its permissions, and run this command again.");
 	}
 	distribute(d, BUCKET_CREDENTIALS, wanted);
 }
@@ -316,7 +318,8 @@ void bucket_replace_credentials(const struct directory *d)
 	if (!cli_has(d->cli, "bucket-credentials"))
 		return;
 	if (!uses_file(d, CREDENTIALS_SETTING, BUCKET_CREDENTIALS))
-		hosts_fail(CLI_USAGE, "the brokers have no credentials of --bucket-credentials", NULL, NULL);
+		hosts_fail(CLI_USAGE, "the brokers have no bucket credentials for --bucket-credentials to replace",
+			   NULL, NULL);
 	take_credentials_option(d);
 }
 
@@ -330,7 +333,9 @@ void bucket_replace_backup_key(const struct directory *d)
 		kept = directory_file(d, hosts_format(BUCKET_BACKUP_KEY ".%d", number));
 	hosts_write(kept, find_or_make_key(d));
 	distribute(d, BUCKET_BACKUP_KEY, hosts_format("%s\n", administrator_make_secret(BACKUP_KEY_BYTES)));
-	hosts_say(d->cli, "The backups get a new key. Keep %s: the users of earlier restore points need it.", kept);
+	hosts_say(d->cli, "The backups get a new key. Keep %s: you need it to restore the users from "
+			  "earlier restore points.",
+		  kept);
 }
 
 void bucket_report_rotation(const struct directory *d)
@@ -338,7 +343,7 @@ void bucket_report_rotation(const struct directory *d)
 	struct properties settings = read_first_host(d);
 
 	if (cli_has(d->cli, "bucket-credentials"))
-		hosts_say(d->cli, "  Delete the bucket's former access key at its service.");
+		hosts_say(d->cli, "  Delete the bucket's old access key at your storage provider.");
 	else if (hosts_setting(&settings, BUCKET_SETTING))
 		hosts_say(d->cli, "  Replace the bucket's access key, which is still the old one.");
 	if (hosts_setting(&settings, "backup.secrets.key"))

@@ -17,7 +17,8 @@ static const char *read_zone(const struct cli *c, const char *default_zone)
 	const char *zone = cli_value(c, "zone", default_zone);
 
 	if (!inventory_is_name(zone))
-		hosts_fail(CLI_USAGE, "a zone's name has up to 48 letters, digits, \".\", \"_\" and \"-\"", zone, NULL);
+		hosts_fail(CLI_USAGE, "a zone name must consist of 1 to 48 letters, digits, \".\", \"_\" and \"-\"",
+			   zone, NULL);
 	return zone;
 }
 
@@ -43,8 +44,10 @@ static const char *find_smallest_zone(const struct inventory *inventory)
 static void check_certificates(const struct directory *d, const char *address)
 {
 	if (cli_has(d->cli, "certificates") && !d->inventory->has_own_certificates)
-		hosts_fail(CLI_USAGE, "the clients of this cluster see the certificates of its own CA", NULL,
-			   "\"moldau hosts renew --certificates\" changes that for all hosts.");
+		hosts_fail(CLI_USAGE, "--certificates does not apply: this cluster presents certificates "
+				      "from its own CA to clients",
+			   NULL,
+			   "`moldau hosts renew --certificates` switches all hosts to your own certificates.");
 	signer_check_own_certificate(d->cli, d->inventory, address);
 }
 
@@ -58,7 +61,7 @@ static int finish(const struct directory *d, const char *result, const struct in
 	}
 	hosts_say(d->cli, "%s %s", result, first ? "Install its archive there:" : "Install the archives:");
 	directory_show_apply(d);
-	hosts_say(d->cli, "Or, one host after the other and without the checks from outside:");
+	hosts_say(d->cli, "Or install them yourself, one host at a time and without the client checks:");
 	if (first)
 		directory_show_install(d, first, install_options);
 	for (int i = 0; i < d->inventory->n; i++)
@@ -101,7 +104,8 @@ int hosts_add(const struct cli *c)
 	if (strcmp(read_zone(c, host->zone), host->zone) != 0)
 		hosts_fail(CLI_FAILED,
 			   hosts_format("%s is host %d already, in the zone %s", address, host->node, host->zone), NULL,
-			   "To give it another zone, run \"moldau hosts replace\" with --zone.");
+			   hosts_format("To give it another zone, run `moldau hosts replace %s %d` with --zone.",
+					hosts_quote(d.path), host->node));
 	directory_publish(&d);
 	const char *result = hosts_format("%s is %shost %d, in the zone %s.", address, how, host->node, host->zone);
 	int status = finish(&d, result, host, "");
@@ -136,7 +140,8 @@ static struct inventory_host *find_host_to_replace(const struct directory *d, co
 /* Revoking the certificate does not make the machine forget the brokers' key, or the bucket's credentials. */
 static void advise_on_leak(const struct directory *d)
 {
-	hosts_say(d->cli, "If the old machine's disks may be in other hands, also run: moldau hosts rotate %s",
+	hosts_say(d->cli,
+		  "If someone else may have access to the old machine's disks, also run: moldau hosts rotate %s",
 		  hosts_quote(d->path));
 }
 
@@ -209,7 +214,7 @@ static void unregister_broker(const struct directory *d, int node)
 	hosts_show_lines(errors);
 	if (!cli_has(d->cli, "force"))
 		hosts_fail(CLI_FAILED, hosts_format("the cluster may still need host %d", node), "Nothing was changed.",
-			   "Correct what is said above. To shut the host out with its records, add --force.");
+			   "Fix the problem reported above. To remove the host even if records are lost, add --force.");
 }
 
 int hosts_remove(const struct cli *c)
@@ -227,9 +232,11 @@ int hosts_remove(const struct cli *c)
 
 	if (host.has_quorum_node)
 		hosts_fail(CLI_FAILED, hosts_format("host %d runs one of the three quorum nodes", host.node), NULL,
-			   "\"moldau hosts replace\" gives its place to another machine.");
+			   hosts_format("`moldau hosts replace %s %d NEW-HOST` moves the host to another machine.",
+					hosts_quote(d.path), host.node));
 	refuse_running_host(&d, &host,
-			    hosts_format("Run \"moldau brokers drain %d\", and stop its broker.", host.node));
+			    hosts_format("Run `moldau brokers drain %d --profile %s`, and stop its broker.",
+					 host.node, d.inventory->profile));
 	if (cli_has(c, "apply"))
 		unregister_broker(&d, host.node);
 	signer_revoke(&d, &host);
@@ -241,10 +248,10 @@ int hosts_remove(const struct cli *c)
 	if (cli_has(c, "apply")) {
 		hosts_say(c, "Host %d is removed from %s.", host.node, d.path);
 	} else {
-		hosts_say(c, "Host %d is removed from %s. The cluster forgets it with:", host.node, d.path);
+		hosts_say(c, "Host %d is removed from %s. To unregister its broker, run:", host.node, d.path);
 		hosts_say(c, "  moldau brokers unregister %d --profile %s", host.node, d.inventory->profile);
 	}
-	int status = finish(&d, "Its key works until the other hosts have this change.", NULL, "");
+	int status = finish(&d, "Its key stays valid until this change is installed on the other hosts.", NULL, "");
 
 	advise_on_leak(&d);
 	return status;
@@ -273,7 +280,8 @@ int hosts_renew(const struct cli *c)
 	/* --apply would lock the clients out and still pass its checks, since the administrator has the new CA. */
 	if (cli_has(c, "apply"))
 		hosts_fail(CLI_FAILED, "the clients need the new CA before the hosts can use it", trusted,
-			   "Let all clients trust that file too, and then run \"moldau hosts apply\".");
+			   hosts_format("Let all clients trust that file too, and then run `moldau hosts apply %s`.",
+					hosts_quote(d.path)));
 	return finish(&d, hosts_format("Let the clients trust %s first.", trusted), NULL, " --restart");
 }
 
@@ -288,5 +296,5 @@ int hosts_update(const struct cli *c)
 	bucket_apply_options(&d);
 	directory_apply_set_options(&d);
 	directory_publish(&d);
-	return finish(&d, "The archives have the present files.", NULL, " --restart");
+	return finish(&d, "The archives now contain the current files.", NULL, " --restart");
 }

@@ -312,7 +312,7 @@ struct bytes hosts_read_bytes(const char *path)
 	if (!file || fstat(fileno(file), &status) != 0)
 		fail_on_file("read", path);
 	if (status.st_size > FILE_BYTES_MAX)
-		hosts_fail(CLI_FAILED, "a host's files may have 1 MiB each at most", path, NULL);
+		hosts_fail(CLI_FAILED, "a host's file must not be larger than 1 MiB", path, NULL);
 	uint8_t *contents = hosts_alloc((size_t)status.st_size + 1);
 	size_t len = fread(contents, 1, (size_t)status.st_size, file);
 
@@ -358,7 +358,7 @@ static void check_file(const char *directory, const char *name)
 		hosts_fail(CLI_FAILED, "a host's directory may hold only ordinary files", path, "Move it elsewhere.");
 	if (name[0] == '-' || name[strspn(name, HOSTS_NAME_CHARACTERS)])
 		hosts_fail(CLI_FAILED,
-			   "the name of a host's file may have only letters, digits, \".\", \"_\" and \"-\"", path,
+			   "the name of a host's file may contain only letters, digits, \".\", \"_\" and \"-\"", path,
 			   "Rename it, or move it elsewhere.");
 }
 

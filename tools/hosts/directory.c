@@ -38,7 +38,7 @@ const char *directory_derive_name(const char *path)
 			   "For example: moldau hosts init shop 10.0.0.1 10.0.0.2 10.0.0.3");
 	if (!inventory_is_name(name))
 		hosts_fail(CLI_USAGE, "the directory's name cannot be the name of a cluster", path,
-			   "It may have up to 48 letters, digits, \".\", \"_\" and \"-\", such as shop.");
+			   "It must consist of up to 48 letters, digits, \".\", \"_\" and \"-\", such as shop.");
 	return name;
 }
 
@@ -53,10 +53,11 @@ struct directory directory_lock(const struct cli *c)
 
 	if (fd < 0)
 		hosts_fail(CLI_USAGE, hosts_format("cannot open the directory %s", d.path), strerror(errno),
-			   "Name the directory that \"moldau hosts init\" made.");
+			   "Name the directory that `moldau hosts init` made.");
 	/* Two commands that add a host at once would give both hosts the same node.id. */
 	if (flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
-		hosts_fail(CLI_FAILED, "another command is using this directory", d.path, "Wait until it has ended.");
+		hosts_fail(CLI_FAILED, "another command is using this directory", d.path,
+			   "Wait until that command finishes.");
 	return d;
 }
 
@@ -67,7 +68,7 @@ struct directory directory_open(const struct cli *c)
 
 	if (!fs_exists(path))
 		hosts_fail(CLI_USAGE, "this is not the directory of a cluster", hosts_format("%s does not exist", path),
-			   "Name the directory that \"moldau hosts init\" made.");
+			   "Name the directory that `moldau hosts init` made.");
 	d.inventory = inventory_read(path, NULL);
 	return d;
 }
@@ -167,7 +168,7 @@ struct inventory_host *directory_require_host(const struct directory *d, const c
 
 	if (!host)
 		hosts_fail(CLI_USAGE, "the cluster has no such host", word,
-			   hosts_format("\"moldau hosts status %s\" lists its hosts.", hosts_quote(d->path)));
+			   hosts_format("`moldau hosts status %s` lists its hosts.", hosts_quote(d->path)));
 	return host;
 }
 
@@ -236,7 +237,7 @@ void directory_check_set_options(const struct cli *c)
 			continue;
 		if (conf_set(conf, str_of(name), str_of(value), why) < 0)
 			hosts_fail(CLI_USAGE, "a broker would refuse this setting", why,
-				   "\"man moldau-broker.conf\" lists the settings.");
+				   "`man moldau-broker.conf` lists the settings.");
 	}
 	conf_free(conf);
 	for (int i = 0; (option = cli_values(c, "unset", i)) != NULL; i++)
@@ -281,7 +282,8 @@ void directory_apply_set_options(const struct directory *d)
 /* An edited line that has to change names the old address, so the host could not start if it were kept. */
 static void on_conflict(void *path, const char *name)
 {
-	hosts_warn("%s: your change of %s is not carried over; make it again there, and run \"moldau hosts update\"",
+	hosts_warn("%s: your change of %s was not carried over; make the change again in that file, and run "
+		   "`moldau hosts update`",
 		   (const char *)path, name);
 }
 

@@ -240,7 +240,7 @@ static void take_file(struct merge *m, const struct inventory_host *host, const 
 		return;
 	}
 	if (own[0] && strcmp(own, installed) != 0) {
-		report_conflict(m, name, hosts_format("%s has changed both here and on the host", path));
+		report_conflict(m, name, hosts_format("%s was changed both here and on the host", path));
 		return;
 	}
 	copy_file(m, host, on_host, name);
@@ -299,7 +299,8 @@ static void share_edit(struct merge *m, const char *path, const struct versions 
 	else if (result == MERGE_CONFLICT && record_settings_include(name))
 		report_conflict(
 			m, name,
-			hosts_format("the other hosts have various values of %s, and %s has none of them", name, path));
+			hosts_format("the other hosts have different values of %s, and %s matches none of them", name,
+				     path));
 }
 
 static void share_file(struct merge *m, const struct inventory_host *absent, const struct versions *file)
@@ -339,6 +340,6 @@ void edits_take(const struct directory *d, const struct survey *survey, const st
 	edits_remember(d, survey);
 	if (m.conflicts > 0)
 		hosts_fail(CLI_FAILED, "edits on the hosts conflict with the directory", "No host was changed.",
-			   "Make both agree, or run \"moldau hosts apply\" with --set NAME=VALUE, or with "
-			   "--overwrite NAME for the directory's value.");
+			   "Make both agree, or run `moldau hosts apply` with --set NAME=VALUE, or with "
+			   "--overwrite NAME to keep the directory's value.");
 }

@@ -55,7 +55,7 @@ static const struct cli_verb verbs[] = {
 	{ "status", 1, 1, "DIR", "show the hosts, and when their certificates expire" },
 	{ "add", 2, 2, "DIR HOST", "add a host" },
 	{ "replace", 2, 3, "DIR HOST [NEW-HOST]", "replace a lost host" },
-	{ "remove", 2, 2, "DIR HOST", "remove a host" },
+	{ "remove", 2, 2, "DIR HOST", "remove a host from the cluster" },
 	{ "renew", 1, 1, "DIR", "renew the certificates" },
 	{ "update", 1, 1, "DIR", "change the settings in the cluster directory" },
 	{ "restart", 0, 0, "", "on a host: restart its daemons safely" },
@@ -110,6 +110,17 @@ const struct cli_command cmd_hosts = {
 	.options = options,
 	.examples = "  moldau hosts init shop 10.0.0.1 10.0.0.2 10.0.0.3\n"
 		    "  moldau hosts apply shop\n"
-		    "  moldau hosts apply shop --set log.retention.hours=720\n",
+		    "  moldau hosts apply shop --set log.retention.hours=720\n"
+		    "  moldau hosts check shop --host 2\n"
+		    "  moldau hosts install host-1.tar --restart\n"
+		    "  moldau hosts add shop 10.0.0.4 --zone zone-1 --apply\n"
+		    "  moldau hosts replace shop 10.0.0.2 10.0.0.5 --apply\n"
+		    "  moldau hosts remove shop 10.0.0.4 --apply\n"
+		    "  moldau hosts renew shop --apply\n"
+		    "  moldau hosts update shop --unset log.retention.hours\n"
+		    "  moldau hosts restart --timeout 900\n"
+		    "  moldau hosts pull shop 10.0.0.1\n"
+		    "  moldau hosts rotate shop --bucket-credentials new-key.csv\n"
+		    "  moldau hosts start --no-wait\n",
 	.run = run_hosts_command,
 };

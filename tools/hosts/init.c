@@ -31,7 +31,8 @@ static int read_zones(const struct cli *c, const char **ret)
 	for (int32_t at = 0; n < INVENTORY_HOSTS_MAX && conf_list_next(list, &at, &zone); n++) {
 		ret[n] = hosts_format("%.*s", zone.len, zone.p);
 		if (!inventory_is_name(ret[n]))
-			hosts_fail(CLI_USAGE, "a zone's name has up to 48 letters, digits, \".\", \"_\" and \"-\"",
+			hosts_fail(CLI_USAGE,
+				   "a zone name must consist of 1 to 48 letters, digits, \".\", \"_\" and \"-\"",
 				   ret[n], NULL);
 	}
 	if (n == 0 || (cli_has(c, "zones") && n > c->n_args - 2))
@@ -77,7 +78,7 @@ static struct inventory *plan_cluster(const struct cli *c)
 	inventory->id = administrator_make_secret(ID_BYTES);
 	inventory->has_own_certificates = cli_has(c, "certificates");
 	if (!inventory_is_name(inventory->profile))
-		hosts_fail(CLI_USAGE, "--profile has up to 48 letters, digits, \".\", \"_\" and \"-\"",
+		hosts_fail(CLI_USAGE, "a profile name must consist of 1 to 48 letters, digits, \".\", \"_\" and \"-\"",
 			   inventory->profile, NULL);
 	for (int i = 2; i < c->n_args; i++) {
 		const char *bound_address;
@@ -94,7 +95,7 @@ static struct inventory *plan_cluster(const struct cli *c)
 	}
 	if (inventory->n < INVENTORY_QUORUM_NODES)
 		hosts_fail(CLI_USAGE, "a cluster needs at least three hosts to survive the loss of one", NULL,
-			   "For one machine, use \"moldau dev\" or moldau-control.");
+			   "For one machine, use `moldau dev` or moldau-control.");
 	int zones_n = read_zones(c, zones);
 
 	for (int i = 0; i < inventory->n; i++)
@@ -135,16 +136,16 @@ static struct directory reopen(const struct cli *c, const struct inventory *plan
 
 	if (!has_same_hosts(d.inventory, planned))
 		hosts_fail(CLI_FAILED,
-			   hosts_format("%s describes a cluster with other hosts or options already", d.path),
-			   "\"moldau hosts add\" and \"moldau hosts replace\" change the hosts of a cluster.",
+			   hosts_format("%s already describes a cluster with other hosts or options", d.path),
+			   "`moldau hosts add` and `moldau hosts replace` change the hosts of a cluster.",
 			   hosts_format(
-				   "If none is installed yet, delete the directory, run \"moldau profile delete %s\", "
+				   "If none is installed yet, delete the directory, run `moldau profile delete %s`, "
 				   "and try again.",
 				   d.inventory->profile));
 	if (cli_has(c, "ca") && !signer_is_same(&d))
-		hosts_fail(CLI_FAILED, hosts_format("%s has another CA already", d.path), NULL,
-			   "\"moldau hosts rotate --ca\" replaces it.");
-	hosts_say(c, "%s exists already. Its keys, certificates and password stay as they are.", d.path);
+		hosts_fail(CLI_FAILED, hosts_format("%s already uses another CA", d.path), NULL,
+			   hosts_format("`moldau hosts rotate %s --ca FILE` replaces the CA.", hosts_quote(d.path)));
+	hosts_say(c, "%s already exists. Its keys, certificates and password stay as they are.", d.path);
 	return d;
 }
 
@@ -217,9 +218,9 @@ int hosts_init(const struct cli *c)
 	bucket_apply_options(&d);
 	directory_apply_set_options(&d);
 	directory_publish(&d);
-	hosts_say(c, "It has the CA's key and the administrator's password: keep it private, and keep a copy.");
+	hosts_say(c, "It contains the CA's key and the administrator's password: keep it private, and keep a copy.");
 	hosts_say(c, "%s", "");
-	hosts_say(c, "Set the hosts up, by SSH:");
+	hosts_say(c, "To set up the hosts over SSH, run:");
 	directory_show_apply(&d);
 	return directory_print_result(&d);
 }

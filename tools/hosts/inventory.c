@@ -74,8 +74,9 @@ const char *inventory_check_address(const char *text)
 
 	if (!address)
 		hosts_fail(
-			CLI_USAGE, "this is neither the name nor the address of a host", text,
-			"Write each host as a word of its own, without a port or a user: 10.0.0.1 kafka-2.example.com");
+			CLI_USAGE, "this is not a valid host name or IP address", text,
+			"Give each host as a separate argument, without a port or a user: 10.0.0.1 "
+			"kafka-2.example.com");
 	if (strcmp(address, "0.0.0.0") == 0 || strcmp(address, "::") == 0)
 		hosts_fail(CLI_USAGE, "other machines cannot connect to this address", text,
 			   "Give the address by which the other hosts and the clients reach the host.");
@@ -89,7 +90,7 @@ const char *inventory_check_host(const char *text, const char **ret_bound)
 
 	*ret_bound = text[len] ? inventory_check_address(text + len + 1) : NULL;
 	if (*ret_bound && !inventory_is_ip_address(*ret_bound))
-		hosts_fail(CLI_USAGE, "after \"=\" comes the IP address that the host itself has", text, NULL);
+		hosts_fail(CLI_USAGE, "\"=\" must be followed by the host's local IP address", text, NULL);
 	return address;
 }
 
@@ -227,7 +228,7 @@ struct inventory *inventory_parse(const char *text, const char *source, int *ret
 			   "Use that release here too.");
 	if (!is_valid)
 		hosts_fail(CLI_FAILED, "this file is damaged", source,
-			   "Put back a copy. It is not meant to be edited.");
+			   "Restore the file from a copy, and do not edit it.");
 	return inventory;
 }
 

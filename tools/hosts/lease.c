@@ -100,7 +100,7 @@ static bool await_child(const struct cli *c)
 			return true;
 		if (hosts_now_ms() >= deadline_ms)
 			hosts_fail(CLI_FAILED, "another command is still working on the cluster", message + 1,
-				   "Run this command again when that one has ended.");
+				   "Run this command again when the other command has finished.");
 		if (hosts_now_ms() >= progress_ms) {
 			printable_line(stderr, "waiting for %s", message + 1);
 			progress_ms = hosts_now_ms() + PROGRESS_MS;

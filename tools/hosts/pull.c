@@ -106,7 +106,7 @@ static void find_reference(struct pull *p)
 			p->reference = found;
 	}
 	if (!p->reference)
-		hosts_fail(CLI_FAILED, "none of the cluster's present hosts has sent its files", NULL, NULL);
+		hosts_fail(CLI_FAILED, "none of the cluster's current hosts has sent its files", NULL, NULL);
 }
 
 /* The new revision descends from what each host has, also from a change that only --force could give it. */
@@ -145,7 +145,7 @@ static void derive_host(const struct pull *p, const struct inventory_host *host)
 	directory_copy_host(&p->d, model, host);
 	if (p->before && inventory_find_node(p->before, host->node) && inventory_find_node(p->before, model->node))
 		directory_keep_own_settings(&p->d, &kept, model->node, host->node);
-	hosts_warn("host %d has the settings of host %d now; check %s", host->node, model->node,
+	hosts_warn("host %d was given the settings of host %d; check %s", host->node, model->node,
 		   directory_host_file(&p->d, host, HOSTS_BROKER_CONF));
 }
 
@@ -174,7 +174,7 @@ static void drop_former_hosts(const struct pull *p)
 			continue;
 		(void)unlink(directory_archive(&p->d, host));
 		(void)fs_remove_tree(directory_of_host(&p->d, host));
-		hosts_say(p->d.cli, "The cluster has no host %d at %s.", host->node, host->address);
+		hosts_say(p->d.cli, "Host %d at %s is no longer in the cluster.", host->node, host->address);
 	}
 }
 
@@ -232,7 +232,7 @@ static void show_changes(const struct pull *p)
 					 directory_host_file(&kept, host, HOSTS_BROKER_CONF),
 					 directory_host_file(&p->d, host, HOSTS_BROKER_CONF), NULL);
 		else
-			hosts_say(p->d.cli, "The cluster has a host %d at %s.", host->node, host->address);
+			hosts_say(p->d.cli, "Added host %d at %s, which is in the cluster.", host->node, host->address);
 	}
 }
 
@@ -257,10 +257,10 @@ static void report_result(const struct pull *p)
 		if (!p->survey->hosts[i].files && inventory_find_address(p->d.inventory, p->survey->hosts[i].address))
 			silent = hosts_enumerate(silent, p->survey->hosts[i].address);
 	if (silent)
-		hosts_say(p->d.cli, "%s has all that the hosts have, except %s, which sent no files.", p->d.path,
+		hosts_say(p->d.cli, "%s is up to date with the hosts, except %s, which sent no files.", p->d.path,
 			  silent);
 	else
-		hosts_say(p->d.cli, "%s has all that the hosts have.", p->d.path);
+		hosts_say(p->d.cli, "%s is up to date with the hosts.", p->d.path);
 }
 
 static void advise(const struct pull *p)
@@ -268,22 +268,23 @@ static void advise(const struct pull *p)
 	const struct directory *d = &p->d;
 
 	if (fs_exists(p->kept))
-		hosts_say(d->cli, "The former files are in %s. Make again what you had changed and not installed.",
+		hosts_say(d->cli, "The previous files are in %s. Redo any changes that you had not installed yet.",
 			  p->kept);
 	if (p->before && p->before->rotation != ROTATION_NONE)
 		hosts_say(d->cli, "The old secrets may still work. Run again: moldau hosts rotate %s",
 			  hosts_quote(d->path));
 	if (!fs_exists(directory_file(d, DIRECTORY_ADMIN)))
 		hosts_say(d->cli,
-			  "No host has the password. Copy " DIRECTORY_ADMIN
+			  "The hosts do not store the administrator's password. Copy " DIRECTORY_ADMIN
 			  " here, or run: moldau hosts reset-admin %s",
 			  hosts_quote(d->path));
 	if (!signer_is_available(d))
 		hosts_say(d->cli,
-			  "No host has the CA's key. Copy " DIRECTORY_CA_KEY " here, or run: moldau hosts rotate %s",
+			  "The hosts do not store the CA's key. Copy " DIRECTORY_CA_KEY " here, or run: "
+			  "moldau hosts rotate %s",
 			  hosts_quote(d->path));
 	if (d->inventory->has_own_certificates && !fs_exists(directory_file(d, DIRECTORY_CLIENTS_CA)))
-		hosts_say(d->cli, "Copy the root of your own certificates to %s, and run \"moldau hosts update\".",
+		hosts_say(d->cli, "Copy the root CA of your own certificates to %s, and run `moldau hosts update`.",
 			  directory_file(d, DIRECTORY_CLIENTS_CA));
 }
 
@@ -315,7 +316,8 @@ static struct inventory *choose_inventory(const struct pull *p)
 			   "Name a new directory.");
 	inventory->profile = cli_value(c, "profile", p->before ? p->before->profile : inventory->profile);
 	if (!inventory_is_name(inventory->profile))
-		hosts_fail(CLI_USAGE, "--profile has up to 48 letters, digits, \".\", \"_\" and \"-\"", NULL, NULL);
+		hosts_fail(CLI_USAGE, "a profile name must consist of 1 to 48 letters, digits, \".\", \"_\" and \"-\"",
+			   NULL, NULL);
 	inventory->digest = NULL;
 	inventory->rotation = ROTATION_NONE;
 	return inventory;

@@ -276,7 +276,7 @@ struct inventory *quorum_link_read_inventory(struct quorum_link *link)
 		return NULL;
 	link->inventory_version = link->version;
 	return inventory_parse((const char *)link->value.p,
-			       "the quorum's list of hosts, which \"moldau quorum delete " INVENTORY_PATH "\" resets",
+			       "the quorum's list of hosts, which `moldau quorum delete " INVENTORY_PATH "` resets",
 			       NULL);
 }
 

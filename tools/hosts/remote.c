@@ -45,7 +45,7 @@ static const char *choose_ssh(const struct cli *c)
 	const char *ssh = cli_has(c, "ssh") ? cli_value(c, "ssh", "") : read_remembered(c);
 
 	if (!ssh)
-		hosts_fail(CLI_FAILED, "this file has no command with %h for the host's address",
+		hosts_fail(CLI_FAILED, "this file contains no command with %h for the host's address",
 			   hosts_path(c->args[1], SSH_FILE), "Delete it, or give --ssh.");
 	if (!strstr(ssh, "%h"))
 		hosts_fail(CLI_USAGE, "--ssh needs %h for the host's address", ssh,
@@ -177,6 +177,6 @@ struct bytes remote_find_archive(const char *address, struct bytes output)
 	if (start >= 0)
 		return (struct bytes){ output.p + start, output.len - start };
 	hosts_fail(CLI_FAILED, hosts_format("%s has sent no archive", address),
-		   hosts_format("It said: %.200s", (const char *)output.p),
+		   hosts_format("Its output was: %.200s", (const char *)output.p),
 		   "Check that --ssh and the login shell there run the command that they are given.");
 }

@@ -45,7 +45,8 @@ static void change_all(const struct directory *d, const struct rollout_change *c
 			hosts_fail(CLI_FAILED,
 				   hosts_format("the secrets are not replaced yet, because host %d failed", host->node),
 				   "The old secrets may still work.",
-				   "Correct what is said above, and run this command again. It continues from here.");
+				   "Fix the problem reported above, and run this command again. It resumes "
+				   "at this step.");
 	}
 	lease_release();
 }
@@ -69,7 +70,9 @@ static struct quorum_link *open_quorum(const struct directory *d)
 	if (!link)
 		hosts_fail(CLI_UNREACHABLE,
 			   "the quorum does not respond, or does not accept this directory's certificate", access.nodes,
-			   "Open its port to this machine. If the CA was replaced, run \"moldau hosts pull\".");
+			   hosts_format("Open its port to this machine. If the CA was replaced, run `moldau "
+					"hosts pull %s`.",
+					hosts_quote(d->path)));
 	return link;
 }
 
@@ -81,7 +84,7 @@ static void reset_administrator(const struct directory *d)
 
 	if (newest && !inventory_descends_from(d->inventory, newest))
 		hosts_fail(CLI_FAILED, "the cluster has changes that this directory lacks", NULL,
-			   hosts_format("Run \"moldau hosts pull %s\" first.", hosts_quote(d->path)));
+			   hosts_format("Run `moldau hosts pull %s` first.", hosts_quote(d->path)));
 	struct auth_user user = administrator_renew(d);
 
 	directory_publish(d);
@@ -129,14 +132,14 @@ static void read_hosts(const struct directory *d)
 	hosts_names_add(&overwritten, BUCKET_CREDENTIALS);
 	edits_take(d, survey, &overwritten);
 	if (!administrator_choose_login(d, survey->administrator).name)
-		hosts_warn("the directory lacks the present password, so no login is checked before the last step");
+		hosts_warn("the directory lacks the current password, so no login is checked before the last step");
 }
 
 static void begin(const struct directory *d)
 {
 	check_is_secured(d);
 	signer_check_successor(d);
-	hosts_say(d->cli, "Step 1 of 5: the hosts get the directory's present files.");
+	hosts_say(d->cli, "Step 1 of 5: the hosts get the directory's current files.");
 	read_hosts(d);
 	install_all(d);
 	quorum_link_close(open_quorum(d));
@@ -145,18 +148,18 @@ static void begin(const struct directory *d)
 
 static _Noreturn void announce(const struct directory *d)
 {
-	hosts_say(d->cli, "Step 2 of 5: the hosts trust a new CA beside the old one.");
+	hosts_say(d->cli, "Step 2 of 5: the hosts trust a new CA in addition to the old one.");
 	install_all(d);
 	d->inventory->rotation = ROTATION_TRUST;
 	directory_publish(d);
 	hosts_fail(CLI_FAILED, "the clients need the new CA before the hosts can use it",
-		   hosts_format("%s has both CAs. The old secrets still work.", directory_find_clients_ca(d)),
+		   hosts_format("%s contains both CAs. The old secrets still work.", directory_find_clients_ca(d)),
 		   "Give that file to all clients, and then run this command again.");
 }
 
 static void trust(const struct directory *d)
 {
-	hosts_say(d->cli, "Step 2 of 5: the hosts trust a new CA beside the old one.");
+	hosts_say(d->cli, "Step 2 of 5: the hosts trust a new CA in addition to the old one.");
 	install_all(d);
 	signer_switch_to_successor(d);
 	bucket_replace_backup_key(d);
@@ -184,7 +187,7 @@ static void check_new_bucket_key(const struct directory *d)
 {
 	if (cli_has(d->cli, "bucket-credentials") && !rollout_check_host(d, d->inventory->hosts, CHECK_BUCKET))
 		hosts_fail(CLI_FAILED, "the bucket does not work with the new key", NULL,
-			   "Check the key and its rights, and run this command again.");
+			   "Check the key and its permissions, and run this command again.");
 }
 
 static void replace_keys(const struct directory *d)
@@ -231,11 +234,11 @@ static void report_logins(const struct directory *d)
 {
 	const char *users = list_names(d, "users", "user"), *mirrors = list_names(d, "mirror", "name");
 
-	hosts_say(d->cli, "  Check that \"moldau acls list\" and these users are all yours: %s.",
-		  users ? users : "see \"moldau users list\"");
+	hosts_say(d->cli, "  Check that `moldau acls list` and these users are all yours: %s.",
+		  users ? users : "see `moldau users list`");
 	if (!mirrors || mirrors[0])
-		hosts_say(d->cli, "  Replace the logins of these mirrors at their sources: %s.",
-			  mirrors ? mirrors : "see \"moldau mirror list\"");
+		hosts_say(d->cli, "  Replace the credentials of these mirrors on their source clusters: %s.",
+			  mirrors ? mirrors : "see `moldau mirror list`");
 }
 
 static void report(const struct directory *d)
@@ -243,16 +246,16 @@ static void report(const struct directory *d)
 	const struct cli *c = d->cli;
 
 	hosts_say(c, "The CA, the hosts' keys, the brokers' key and the administrator's password are replaced.");
-	hosts_say(c, "This is left to do:");
+	hosts_say(c, "You still need to do the following:");
 	report_logins(d);
 	if (d->inventory->has_own_certificates)
-		hosts_say(c, "  Have your CA revoke the former certificates of the listeners.");
+		hosts_say(c, "  Have your CA revoke the listeners' old certificates.");
 	else
 		hosts_say(c, "  Give %s to the clients in place of the old CA.", directory_find_clients_ca(d));
 	if (!d->inventory->has_own_certificates && fs_exists(directory_file(d, DIRECTORY_CLIENTS_CA)))
-		hosts_say(c, "  If a root of yours has signed the old CA, have it revoke that CA.");
+		hosts_say(c, "  If your own root CA signed the old CA, revoke the old CA there.");
 	bucket_report_rotation(d);
-	hosts_say(c, "  Replace your copies of %s, and any files of \"moldau backup metadata\".", d->path);
+	hosts_say(c, "  Replace your copies of %s, and any files of `moldau backup metadata`.", d->path);
 }
 
 int hosts_rotate(const struct cli *c)
@@ -269,8 +272,10 @@ int hosts_rotate(const struct cli *c)
 
 	(void)hosts_timeout_s(c);
 	if (cli_has(c, "certificates") && !d.inventory->has_own_certificates)
-		hosts_fail(CLI_USAGE, "the clients of this cluster see the certificates of its own CA", NULL,
-			   "\"moldau hosts renew --certificates\" changes that for all hosts.");
+		hosts_fail(CLI_USAGE, "--certificates does not apply: this cluster presents certificates "
+				      "from its own CA to clients",
+			   NULL,
+			   "`moldau hosts renew --certificates` switches all hosts to your own certificates.");
 	for (int i = 0; i < d.inventory->n; i++)
 		signer_check_own_certificate(c, d.inventory, d.inventory->hosts[i].address);
 	bucket_replace_credentials(&d);

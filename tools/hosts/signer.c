@@ -35,10 +35,10 @@ static struct signer make_signer(const struct cli *c, const char *authority)
 
 	if (left_s < DAY_S)
 		hosts_fail(CLI_FAILED, "the CA expires within a day, or has expired", subject,
-			   "\"moldau hosts rotate\" replaces it.");
+			   "`moldau hosts rotate` replaces it.");
 	/* Nobody accepts a certificate after the end of its CA, so a later date would hide when it stops working. */
 	if (lifetime_s > left_s) {
-		hosts_warn("the CA expires on %s, and the new certificates with it", hosts_date(now_s + left_s));
+		hosts_warn("the CA expires on %s, so the new certificates expire then too", hosts_date(now_s + left_s));
 		lifetime_s = left_s;
 	}
 	return (struct signer){ authority, lifetime_s, now_s + lifetime_s };
@@ -74,7 +74,7 @@ void signer_store(const struct directory *d, const struct signer *signer)
 	const char *root = hosts_adopt(cert_os_extract_root(signer->authority));
 
 	if (!own || !root)
-		hosts_fail(CLI_FAILED, "the first certificate of the CA is not that of a CA", NULL, NULL);
+		hosts_fail(CLI_FAILED, "the first certificate in the CA file is not a CA certificate", NULL, NULL);
 	hosts_write(directory_file(d, DIRECTORY_CA_KEY), signer->authority);
 	/* If the hosts trusted a company's root, each of its other CAs could issue a certificate of a quorum node. */
 	hosts_write(directory_file(d, HOSTS_CA), own);
@@ -96,12 +96,15 @@ struct signer signer_load(const struct directory *d)
 
 	if (!fs_exists(path))
 		hosts_fail(CLI_FAILED, "the CA's key is missing", path,
-			   "Put it back there for this command. If it is lost, run \"moldau hosts rotate\".");
+			   hosts_format("Put it back there for this command. If it is lost, run `moldau "
+					"hosts rotate %s`.",
+					hosts_quote(d->path)));
 	struct signer signer = make_signer(d->cli, import_authority(path));
 
 	if (!signer_is_available(d))
 		hosts_fail(CLI_FAILED, "this is the key of a CA that the hosts do not trust", path,
-			   "Put the present one there, or run \"moldau hosts rotate\".");
+			   hosts_format("Put the current CA key there, or run `moldau hosts rotate %s`.",
+					hosts_quote(d->path)));
 	return signer;
 }
 
@@ -118,8 +121,9 @@ void signer_check_own_certificate(const struct cli *c, const struct inventory *i
 	if (!inventory->has_own_certificates)
 		return;
 	if (!cli_has(c, "certificates"))
-		hosts_fail(CLI_USAGE, "this cluster shows your own certificates to its clients", NULL,
-			   hosts_format("Give --certificates with a directory that has ca.pem and %s.pem.", address));
+		hosts_fail(CLI_USAGE, "this cluster presents your own certificates to its clients", NULL,
+			   hosts_format("Give --certificates with a directory that contains ca.pem and %s.pem.",
+					address));
 	const struct tls_settings settings = {
 		.keystore = find_own(c, address),
 		.truststore = find_own(c, "ca"),
@@ -130,7 +134,8 @@ void signer_check_own_certificate(const struct cli *c, const struct inventory *i
 	if (keystore_os_load(&settings, true, &context, why, sizeof why) != OK)
 		hosts_fail(
 			CLI_FAILED, hosts_format("the certificate for %s cannot be used", address), why,
-			"ADDRESS.pem needs the key, not encrypted, and the certificate chain. ca.pem needs the root.");
+			"ADDRESS.pem must contain the unencrypted key and the certificate chain, and ca.pem "
+			"the root CA.");
 	tls_os_free(context);
 }
 
@@ -313,7 +318,7 @@ void signer_revoke(const struct directory *d, const struct inventory_host *host)
 
 	/* Other hosts may have certificates of the same name. */
 	if (identity && !is_signed_here(identity, host))
-		hosts_warn("the old certificate of host %d was made by hand, and works until \"moldau hosts rotate\"",
+		hosts_warn("the old certificate of host %d was made by hand, and works until `moldau hosts rotate`",
 			   host->node);
 	hosts_names_add(&d->inventory->history.revoked, name_certificate(d->inventory, host));
 }
@@ -345,9 +350,10 @@ static bool has_company_root(const struct directory *d)
 void signer_check_successor(const struct directory *d)
 {
 	if (has_company_root(d) && !cli_has(d->cli, "ca"))
-		hosts_fail(CLI_USAGE, "a CA of yours signs for this cluster", NULL, "Give a new one with --ca.");
+		hosts_fail(CLI_USAGE, "this cluster's certificates are signed by your own CA", NULL,
+			   "Give a new CA with --ca.");
 	if (cli_has(d->cli, "ca") && signer_is_same(d))
-		hosts_fail(CLI_USAGE, "the hosts trust the CA of --ca already", NULL, "Give a new one.");
+		hosts_fail(CLI_USAGE, "the hosts already trust the CA given with --ca", NULL, "Give a new CA.");
 	(void)signer_create(d->cli, d->inventory->name);
 	for (int i = 0; d->inventory->has_own_certificates && i < d->inventory->n; i++) {
 		const struct inventory_host *host = &d->inventory->hosts[i];
@@ -355,7 +361,7 @@ void signer_check_successor(const struct directory *d)
 		const char *given = find_own(d->cli, host->address);
 
 		if (present && cert_os_has_key_of(present, hosts_read(given)))
-			hosts_fail(CLI_USAGE, "this is the key that the host has already", given, "Give a new one.");
+			hosts_fail(CLI_USAGE, "the host already uses this key", given, "Give a new key.");
 	}
 }
 
@@ -392,7 +398,7 @@ bool signer_announce_successor(const struct directory *d)
 	const char *known = hosts_read(directory_find_clients_ca(d));
 
 	if (!own || !root)
-		hosts_fail(CLI_FAILED, "the first certificate of the CA is not that of a CA", NULL, NULL);
+		hosts_fail(CLI_FAILED, "the first certificate in the CA file is not a CA certificate", NULL, NULL);
 	hosts_write(directory_file(d, DIRECTORY_NEXT_CA_KEY), linked ? linked : successor);
 	hosts_write(directory_file(d, DIRECTORY_NEXT_CA), own);
 	add_trusted(directory_file(d, HOSTS_CA), own);

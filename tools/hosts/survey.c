@@ -20,7 +20,8 @@
 static void consider_inventory(struct survey *survey, struct inventory *inventory, const char *address)
 {
 	if (survey->newest && strcmp(survey->newest->id, inventory->id) != 0)
-		hosts_fail(CLI_FAILED, hosts_format("%s is a host of another cluster than those before it", address),
+		hosts_fail(CLI_FAILED, hosts_format("%s belongs to a different cluster than the hosts before it",
+						    address),
 			   NULL, NULL);
 	if (!survey->newest || inventory_is_newer(inventory, survey->newest))
 		survey->newest = inventory;
@@ -40,7 +41,7 @@ static void read_facts(struct survey *survey, struct surveyed_host *host)
 	const char *inventory = copy_member(facts, "inventory");
 
 	if (json_integer_value(json_object_get(facts, "format")) != EXPORT_FORMAT)
-		hosts_fail(CLI_FAILED, hosts_format("%s has another release of Moldau", host->address), NULL,
+		hosts_fail(CLI_FAILED, hosts_format("%s runs another release of Moldau", host->address), NULL,
 			   "Use that release here too.");
 	host->version = copy_member(facts, "version");
 	if (!host->version || hosts_is_release_too_old(host->version))
@@ -48,7 +49,7 @@ static void read_facts(struct survey *survey, struct surveyed_host *host)
 			   hosts_format("%s has the programs of a release before " HOSTS_PREVIOUS_RELEASE
 					", so no host was changed",
 					host->address),
-			   "This release cannot run beside them.", HOSTS_FULL_STOP_ADVICE);
+			   "This release cannot run in the same cluster as that release.", HOSTS_FULL_STOP_ADVICE);
 	if (inventory)
 		consider_inventory(survey, inventory_parse(inventory, "the quorum's list of hosts", NULL),
 				   host->address);
@@ -78,7 +79,8 @@ static int read_node_id(const struct surveyed_host *host)
 	int64_t node;
 
 	if (!text || !conf_parse_int(str_of(text), &node) || node < 1 || node >= INT32_MAX - 1)
-		hosts_fail(CLI_FAILED, hosts_format("the broker of %s needs a node.id from 1 on", host->address), NULL,
+		hosts_fail(CLI_FAILED, hosts_format("the broker of %s needs a node.id of 1 or higher", host->address),
+			   NULL,
 			   NULL);
 	return (int)node;
 }
@@ -164,7 +166,7 @@ struct survey *survey_run(const struct cli *c, const struct hosts_names *address
 			return survey;
 	hosts_fail(CLI_FAILED, "no host has sent its files",
 		   "The hosts need Moldau " HOSTS_PREVIOUS_RELEASE " or later.",
-		   "Name a host that runs. If you do not log in as root, add --ssh 'ssh USER@%h sudo'.");
+		   "Name a running host. If you do not log in as root, add --ssh 'ssh USER@%h sudo'.");
 }
 
 const struct surveyed_host *survey_find(const struct survey *survey, const struct inventory_host *host)
@@ -190,7 +192,8 @@ static void describe_host(const struct surveyed_host *found, struct inventory *i
 
 	if (inventory->id && strcmp(inventory->id, id) != 0)
 		hosts_fail(CLI_FAILED,
-			   hosts_format("%s is a host of another cluster than those before it", found->address), NULL,
+			   hosts_format("%s belongs to a different cluster than the hosts before it", found->address),
+			   NULL,
 			   NULL);
 	if (inventory_find_node(inventory, found->node))
 		hosts_fail(CLI_USAGE, "a host is named twice", found->address, NULL);

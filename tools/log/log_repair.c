@@ -61,7 +61,8 @@ static bool locate_partition(struct repair *r, const char *path)
 	const char *name = strrchr(r->directory, '/') + 1;
 
 	if (!log_folder_is(name, &topic, &r->replica.partition)) {
-		cli_error("this is not a partition directory", path, "Give a directory TOPIC-PARTITION of log.dirs.");
+		cli_error("this is not a partition directory", path,
+			  "Give a TOPIC-PARTITION directory inside log.dirs.");
 		return false;
 	}
 	(void)snprintf(r->topic, sizeof r->topic, "%.*s", (int)topic.len, topic.p);
@@ -99,7 +100,7 @@ static bool flush_journal(const struct repair *r)
 
 	if (err)
 		cli_error("cannot replay the journal of the log directory", err_text(err),
-			  "Check the disk, and the permissions of moldau-journal.* and the partitions beside them.");
+			  "Check the disk, and the permissions of moldau-journal.* and the partition directories.");
 	return !err;
 }
 
@@ -110,7 +111,8 @@ static bool inspect(struct repair *r)
 
 	if (err) {
 		cli_error("cannot tell which records were durable", err_text(err),
-			  "That takes the partition's partition.metadata and the moldau-checkpoint files above it.");
+			  "The repair needs the partition's partition.metadata and the moldau-checkpoint "
+			  "files above it.");
 		return false;
 	}
 	err = log_repair_inspect(&in);
@@ -163,10 +165,12 @@ static void print_table(const struct repair *r, bool applied)
 	}
 	cli_table_print(t, stdout);
 	if (applied)
-		printf("Dropped %lld offsets. Damaged segments are kept as *.log.damaged. Start the broker.\n",
+		printf("Dropped the records at %lld offsets. Damaged segments are kept as *.log.damaged. "
+		       "Start the broker.\n",
 		       lost_offsets(r));
 	else
-		printf("--apply would drop these %lld offsets and keep all other records. Nothing was changed.\n",
+		printf("--apply would drop the records at these %lld offsets and keep all other records. "
+		       "Nothing was changed.\n",
 		       lost_offsets(r));
 }
 
@@ -183,7 +187,8 @@ int log_repair_command(const struct cli *c, const char *directory)
 		int err = applied ? log_repair_apply(r->disk, &r->replica, r->damage, r->n) : OK;
 
 		if (err)
-			cli_error("the repair did not finish", err_text(err), "Remove the cause and run it again.");
+			cli_error("the repair did not finish", err_text(err),
+				  "Fix the cause, and run the repair again.");
 		else if (cli_json(c))
 			print_json(r, applied);
 		else

@@ -13,8 +13,8 @@
 
 /* options: moldau-log.1 */
 static const struct cli_option options[] = {
-	{ "records", false, NULL, "dump: print the records of each batch too" },
-	{ "apply", false, NULL, "repair: drop the lost offsets; without it they are only listed" },
+	{ "records", false, NULL, "dump: also print the records in each batch" },
+	{ "apply", false, NULL, "repair: drop the damaged or missing records (default: only list their offsets)" },
 	{ "output", true, "FORMAT", "table (default) or json" },
 	{ "help", false, NULL, "this text" },
 	{ NULL, false, NULL, NULL }
@@ -186,14 +186,14 @@ static int dump_file(struct dump *d, const char *path)
 	if (got == 0)
 		return CLI_OK;
 	char what[128];
-	snprintf(what, sizeof what, "at position %llu there is no whole batch", (unsigned long long)pos);
+	snprintf(what, sizeof what, "at position %llu there is no complete batch", (unsigned long long)pos);
 	cli_error(path, what, "The file of a running broker may end in a batch that is being written.");
 	return CLI_FAILED;
 }
 
 static const struct cli_verb verbs[] = {
-	{ "dump", 1, 63, "FILE...", "print the batches and records in segment files" },
-	{ "repair", 1, 1, "DIRECTORY", "repair a stopped broker's damaged partition" },
+	{ "dump", 1, 63, "FILE...", "print the record batches in segment files" },
+	{ "repair", 1, 1, "DIRECTORY", "list a partition's damaged records, and drop them with --apply" },
 };
 
 static int run_log_command(const struct cli *c)

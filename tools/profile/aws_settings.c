@@ -94,6 +94,6 @@ bool aws_settings_read(const char *profile, struct aws_settings *ret)
 	cli_error(is_found ? "the AWS profile has no access key" : "there is no such AWS profile", name,
 		  is_found ? "For SSO, a role or a credential process, run: "
 			     "eval \"$(aws configure export-credentials --format env)\"" :
-			     "Add it with \"aws configure --profile NAME\".");
+			     "Add it with `aws configure --profile NAME`.");
 	return false;
 }

@@ -45,7 +45,7 @@ void destination_add_options(const struct cli *c, const char *config_path, struc
 		size_t len = strcspn(pair, "=");
 
 		if (len == 0 || !pair[len])
-			refuse("-X takes NAME=VALUE", pair, "\"man moldau\" lists the client properties.");
+			refuse("-X takes NAME=VALUE", pair, "`man moldau` lists the client properties.");
 		properties_set(&config->properties, pair, len, pair + len + 1);
 	}
 	if (cli_has(c, "registry"))
@@ -107,8 +107,9 @@ static bool add_listener(struct client_config *config, const char *cluster, cons
 	if (!record_get(strings, listener)) {
 		cli_error("the cluster has no listener for these credentials", cluster,
 			  record_get(strings, "bootstrapBrokerStringSaslScram") && !sasl ?
-			  "It takes SCRAM: give -X sasl.username=NAME -X sasl.password=SECRET, or use a profile." :
-			  "\"moldau clusters describe\" shows its listeners.");
+				  "The cluster uses SCRAM: give -X sasl.username=NAME -X sasl.password=SECRET, or "
+				  "use a profile." :
+				  "`moldau clusters describe` shows its listeners.");
 		return false;
 	}
 	set_property(config, "bootstrap.servers", record_text(strings, listener));
@@ -145,7 +146,7 @@ static void add_managed_cluster(const struct cli *c, const char *name, bool is_f
 		status = msk_call(&command.client, "GET", msk_target("/v1/clusters/", arn, "/bootstrap-brokers"), NULL,
 				  &strings);
 	if (status == CLI_OK && !strings)
-		cli_error("there is no such cluster", name, "\"moldau clusters list\" shows the clusters.");
+		cli_error("there is no such cluster", name, "`moldau clusters list` shows the clusters.");
 	if (strings && is_for_access && lacks_login(config, strings))
 		config->through_control_plane = access_requests_new(c, &command.client, arn);
 	if (status == CLI_OK && (!strings || !add_listener(config, name, strings)))
@@ -161,7 +162,7 @@ static void add_managed_cluster(const struct cli *c, const char *name, bool is_f
 static void check_options(const struct cli *c)
 {
 	if (cli_has(c, "cluster") && (cli_has(c, "profile") || cli_has(c, "bootstrap")))
-		refuse("two clusters are named", NULL, "--cluster goes with neither --profile nor --bootstrap.");
+		refuse("two clusters are named", NULL, "--cluster cannot be combined with --profile or --bootstrap.");
 }
 
 /* An address on the command line switches the rest off, so that no stored password goes to it. */

@@ -118,17 +118,18 @@ static bool check_profile(const json_t *profile)
 	struct str invalid;
 
 	if (!bootstrap == !get_text(profile, MANAGED_CLUSTER)) {
-		cli_error("a profile names one cluster", NULL, "Give --bootstrap HOST:PORT or --cluster NAME.");
+		cli_error("a profile must name exactly one cluster", NULL,
+			  "Give --bootstrap HOST:PORT or --cluster NAME.");
 		return false;
 	}
 	if (bootstrap && !kafka_bootstrap_check(str_of(bootstrap), &invalid)) {
-		cli_error("--bootstrap is HOST:PORT, a port from 1 to 65535", bootstrap, NULL);
+		cli_error("--bootstrap must be HOST:PORT, with a port from 1 to 65535", bootstrap, NULL);
 		return false;
 	}
 	struct registry *registry = url ? registry_open(&(struct registry_settings){ .url = url }, why) : NULL;
 
 	if (url && !registry)
-		cli_error(why, NULL, "A user and a password go into -X " REGISTRY_USER_INFO "=USER:PASSWORD.");
+		cli_error(why, NULL, "Give a user and a password with -X " REGISTRY_USER_INFO "=USER:PASSWORD.");
 	bool is_valid = !url || registry;
 
 	registry_free(registry);
@@ -141,10 +142,11 @@ static int create_profile(const struct cli *c, json_t *file)
 	const char *name = c->args[1];
 
 	if (!name[0] || strlen(name) > NAME_CHARACTERS_MAX || name[strspn(name, NAME_CHARACTERS)])
-		return admin_command_usage("a profile's name has up to 64 letters, digits, \".\", \"_\" and \"-\"",
+		return admin_command_usage("a profile name must consist of 1 to 64 letters, digits, \".\", "
+					   "\"_\" and \"-\"",
 					   name);
 	if (json_object_get(profiles, name)) {
-		cli_error("the profile exists already", name, "\"moldau profile set\" changes it.");
+		cli_error("the profile already exists", name, "`moldau profile set` changes it.");
 		return CLI_FAILED;
 	}
 	json_t *profile = json_object();
@@ -219,7 +221,7 @@ static int describe_profile(const struct cli *c, json_t *file)
 	json_t *profile = name ? profile_file_find(file, name) : NULL, *value;
 
 	if (!name)
-		cli_error("there is no current profile", NULL, "Name one, or choose one with \"moldau profile use\".");
+		cli_error("there is no current profile", NULL, "Name one, or choose one with `moldau profile use`.");
 	if (!profile)
 		return CLI_FAILED;
 	json_t *rows = json_array();
@@ -271,6 +273,8 @@ const struct cli_command cmd_profile = {
 	.options = options,
 	.examples = "  moldau profile create shop --cluster shop --registry http://localhost:8081 --use\n"
 		    "  moldau profile create legacy --command-config client.properties\n"
+		    "  moldau profile set legacy --registry http://localhost:8081\n"
+		    "  moldau profile use legacy\n"
 		    "  moldau topics list --profile legacy\n",
 	.run = run_profile_command,
 };

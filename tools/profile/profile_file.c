@@ -77,7 +77,7 @@ json_t *profile_file_read(void)
 		return file;
 	/* The parser's message quotes the text, which may be a password. */
 	(void)snprintf(why, sizeof why, "line %d is not valid JSON", error.line);
-	refuse(path, file ? "the file has another format than this release writes" : why, "Correct it, or remove it.");
+	refuse(path, file ? "this release does not support the file's format" : why, "Correct it, or remove it.");
 	json_decref(file);
 	return NULL;
 }
@@ -98,7 +98,8 @@ bool profile_file_write(const json_t *file)
 	bool is_written = is_file && fs_replace_file(path, text, 0600) == OK;
 
 	if (!is_written)
-		refuse(path, is_file ? strerror(errno) : "that is no file", "MOLDAU_PROFILES can name another file.");
+		refuse(path, is_file ? strerror(errno) : "it is not a regular file",
+		       "MOLDAU_PROFILES can name another file.");
 	free(text);
 	return is_written;
 }
@@ -108,6 +109,6 @@ json_t *profile_file_find(const json_t *file, const char *name)
 	json_t *profile = json_object_get(json_object_get(file, "profiles"), name);
 
 	if (!profile)
-		cli_error("there is no such profile", name, "\"moldau profile list\" shows the profiles.");
+		cli_error("there is no such profile", name, "`moldau profile list` shows the profiles.");
 	return profile;
 }

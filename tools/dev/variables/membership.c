@@ -52,7 +52,7 @@ static bool take_secret(struct translation *t)
 		return false;
 	if (strlen(*secret) < SECRET_BYTES_MIN)
 		return translation_fail(t, SECRET_VARIABLE " must have at least %d characters. The command "
-							   "`openssl rand -hex 16` prints a good one.",
+							   "`openssl rand -hex 16` prints a suitable secret.",
 					SECRET_BYTES_MIN);
 	return true;
 }

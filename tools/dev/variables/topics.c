@@ -28,7 +28,8 @@ static const char *parse_topic(struct str entry, struct initial_topic *ret)
 	if (entry.len >= 0 || !parse_count(fields[1], &ret->partitions) || !parse_count(fields[2], &replicas))
 		return "is not NAME:PARTITIONS:REPLICAS or NAME:PARTITIONS:REPLICAS:POLICY, such as orders:3:1";
 	if (!topic_name_ok(ret->name))
-		return "has an invalid name. A name has up to 249 letters, digits, periods, underscores and hyphens.";
+		return "has an invalid name. A name must consist of up to 249 letters, digits, periods, "
+		       "underscores and hyphens.";
 	if (replicas > INT16_MAX)
 		return "asks for too many replicas";
 	ret->replicas = (int16_t)replicas;

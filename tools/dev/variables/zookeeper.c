@@ -124,8 +124,9 @@ static bool translate_security(struct translation *t)
 			m->zookeeper.jaas_file = jaas_option_path(value);
 	}
 	if (refused)
-		return translation_fail(t, "%s asks for TLS or a mandatory login, which this image does not set up in "
-					   "place of ZooKeeper. Remove that and set " SECRET_VARIABLE " in all "
+		return translation_fail(t, "%s asks for TLS or mandatory authentication, which this image "
+					   "does not set up in place of ZooKeeper. Remove that variable and "
+					   "set " SECRET_VARIABLE " in all "
 					   "containers, or keep ZooKeeper's own image for a single broker.",
 					refused);
 	m->needs_secret = m->zookeeper.jaas_file != NULL;

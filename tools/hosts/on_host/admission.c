@@ -16,8 +16,8 @@
 #define QUORUM_TIMEOUT_MS 4000
 #define PROOF_TIMEOUT_MS 30000
 #define KEEP_OR_GIVE_UP \
-	"\"moldau hosts pull\" makes a directory of running hosts. To give up this host's data instead, see " \
-	"\"Starting over\" in moldau-hosts(1)."
+	"`moldau hosts pull` creates a cluster directory from running hosts. To discard this host's data " \
+	"instead, see \"Starting over\" in moldau-hosts(1)."
 
 /* ---- the host ---- */
 
@@ -43,7 +43,7 @@ static void check_is_same_host(const struct local_host *host)
 
 	if (is_same_cluster && present.self->node == host->self->node)
 		return;
-	const char *archive = "a cluster that another \"moldau hosts init\" has made";
+	const char *archive = "a cluster that another `moldau hosts init` has made";
 
 	if (is_same_cluster)
 		archive = hosts_format("host %d", host->self->node);
@@ -80,7 +80,7 @@ static void check_is_unused(const struct local_host *host, const char *staging)
 		if (has_data || service_is_running(service))
 			hosts_fail(CLI_FAILED,
 				   hosts_format("%s runs on this host, or has data here", service_name(service)),
-				   "\"moldau hosts\" has not set it up, so it may be a node of another cluster.",
+				   "`moldau hosts` has not set it up, so it may be a node of another cluster.",
 				   KEEP_OR_GIVE_UP);
 	}
 }
@@ -94,19 +94,20 @@ static void check_descends(const struct inventory *archive, const struct invento
 		hosts_fail(
 			CLI_FAILED, hosts_format("this archive is older than the one that is installed on %s", whose),
 			"Nothing was changed.",
-			"Use the newest one, or run \"moldau hosts pull\" on its directory. To go back, add --force.");
+			"Use the newest one, or run `moldau hosts pull` on its directory. To go back, add --force.");
 	hosts_fail(CLI_FAILED, hosts_format("this archive lacks changes that were made on %s", whose),
 		   "They came from another copy of the cluster's directory. Nothing was changed.",
-		   "Run \"moldau hosts pull\" on your directory, and make your change again.");
+		   "Run `moldau hosts pull` on your directory, and make your change again.");
 }
 
 /* The daemons would show it at once, and every new connection between the hosts would fail. */
 static void check_certificate_has_begun(const char *staging)
 {
 	if (cert_os_is_premature(hosts_read(hosts_path(staging, HOSTS_IDENTITY))))
-		hosts_fail(CLI_FAILED, "by this host's clock, the archive's certificate is not valid yet", NULL,
-			   "Correct this host's clock. If that of the machine with the cluster's directory was wrong, "
-			   "correct it and run \"moldau hosts renew\" there.");
+		hosts_fail(CLI_FAILED, "according to this host's clock, the archive's certificate is not valid yet",
+			   NULL,
+			   "Correct this host's clock. If the clock of the machine with the cluster's "
+			   "directory was wrong, correct it and run `moldau hosts renew` there.");
 }
 
 bool admission_adopts_host(const struct local_host *host)
@@ -202,8 +203,9 @@ void admission_prove_certificates(const struct local_host *host)
 		quorum_link_open(&access, timeout_ms < PROOF_TIMEOUT_MS ? (int)timeout_ms : PROOF_TIMEOUT_MS);
 
 	if (!link)
-		hosts_fail(CLI_FAILED, "with the new files, this host gets no connection to the quorum", access.nodes,
-			   "Check those addresses. The other hosts must trust a new CA before it signs for this one.");
+		hosts_fail(CLI_FAILED, "with the new files, this host cannot connect to the quorum", access.nodes,
+			   "Check those addresses. The other hosts must trust a new CA before this host "
+			   "uses a certificate from that CA.");
 	quorum_link_close(link);
 }
 
@@ -224,8 +226,9 @@ static void check_bucket(const struct local_host *host, const char *file)
 
 	if (works_now || cli_has(host->cli, "provisional"))
 		hosts_fail(CLI_FAILED, "this host cannot use the bucket with the new key or settings",
-			   "Nothing was changed.", "Check the key and its rights, and keep the former one until then.");
-	hosts_warn("this host cannot use the bucket, so it will store no backup");
+			   "Nothing was changed.",
+			   "Check the key and its permissions. Keep the old key valid until the new key works.");
+	hosts_warn("this host cannot use the bucket, so it cannot store backups");
 }
 
 static void check_clients(const struct cli *c, const char *file)

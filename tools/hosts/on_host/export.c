@@ -115,7 +115,7 @@ static void require_setting(const char *file, const char *name, const char *exam
 
 	if (!hosts_setting(&settings, name))
 		hosts_fail(CLI_FAILED, hosts_format(HOSTS_ETC "/%s does not set %s", file, name),
-			   "\"moldau hosts\" could not tell whether this host serves.",
+			   "`moldau hosts` could not tell whether this host is ready.",
 			   hosts_format("Set it to %s, and restart that daemon, on one host at a time.", example));
 }
 
@@ -221,7 +221,7 @@ int hosts_export(const struct cli *c)
 {
 	if (isatty(STDOUT_FILENO))
 		hosts_fail(CLI_USAGE, "the standard output is a terminal, and would show this host's keys", NULL,
-			   "\"moldau hosts pull\" runs this command for you.");
+			   "`moldau hosts pull` runs this command for you.");
 	if (geteuid() != 0)
 		hosts_fail(CLI_FAILED, "this command reads the host's keys, and needs root", NULL, "Run it with sudo.");
 	local_host_lock(c);

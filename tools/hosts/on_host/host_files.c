@@ -153,7 +153,7 @@ static void go_back(void)
 {
 	const struct local_host *host = &changed_host;
 
-	printable_line(stderr, "This host goes back to its former files.");
+	printable_line(stderr, "Rolling this host back to its previous configuration.");
 	restore_files();
 	for (enum service service = 0; service < SERVICE_N; service++) {
 		if (!local_host_runs(host, service))
@@ -165,7 +165,8 @@ static void go_back(void)
 	}
 	host_files_commit();
 	local_host_await_ready(host);
-	printable_line(stderr, "It serves with them again. Correct the change before you give it to any host.");
+	printable_line(stderr, "The host is ready again with its previous configuration. Fix the change "
+			       "before you apply it to any host.");
 }
 
 bool host_files_are_unproven(void)
@@ -241,15 +242,17 @@ static _Noreturn void go_back_without_restart(void)
 	for (enum service service = 0; service < SERVICE_N; service++)
 		if (local_host_runs(&changed_host, service))
 			service_reload(service);
-	hosts_fail(CLI_FAILED, "this host has its former files, but does not restart while another host is down", NULL,
-		   "Bring that host back, and then run \"moldau hosts apply\".");
+	hosts_fail(CLI_FAILED, "this host's previous configuration is restored, but the host is not "
+			       "restarted while another host is down",
+		   NULL,
+		   "Bring that host back, and then run `moldau hosts apply`.");
 }
 
 int hosts_rollback(const struct cli *c)
 {
 	changed_host = local_host_open(c);
 	if (!host_files_are_unproven()) {
-		hosts_say(c, "Host %d has no former files to go back to.", changed_host.self->node);
+		hosts_say(c, "Host %d has no previous configuration to roll back to.", changed_host.self->node);
 		return print_result(c, false);
 	}
 	local_host_take_lease(&changed_host);

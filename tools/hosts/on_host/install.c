@@ -74,8 +74,8 @@ static void unpack(int archive)
 static void require_file(const char *name)
 {
 	if (!fs_exists(hosts_path(STAGING, name)))
-		hosts_fail(CLI_FAILED, "this is not the whole archive of a host", hosts_format("it has no %s", name),
-			   "Use one of the files host-N.tar that \"moldau hosts\" has written.");
+		hosts_fail(CLI_FAILED, "this is not a complete host archive", hosts_format("%s is missing", name),
+			   "Use one of the files host-N.tar that `moldau hosts` has written.");
 }
 
 static void read_archive(const struct cli *c, struct installation *ret)
@@ -134,7 +134,8 @@ static const char *merge_settings(const struct installation *in, enum service se
 	const char *merged = hosts_adopt(properties_edit_merge(base, wanted, edited, on_conflict, &conflicts));
 
 	if (!merged)
-		hosts_fail(CLI_FAILED, hosts_format("%s, or that of the archive, is no text file of settings", path),
+		hosts_fail(CLI_FAILED, hosts_format("%s, or its version in the archive, is not a valid settings file",
+						    path),
 			   NULL, NULL);
 	if (conflicts && !cli_has(in->host.cli, "force"))
 		hosts_fail(
@@ -327,7 +328,7 @@ static bool report_pending(const struct local_host *host)
 
 		if (!pending)
 			continue;
-		hosts_say(host->cli, "These settings of %s wait for \"moldau hosts restart\": %s",
+		hosts_say(host->cli, "These settings of %s take effect after `moldau hosts restart`: %s",
 			  service_name(service), pending);
 		is_any_pending = true;
 	}
@@ -351,13 +352,13 @@ static void report(const struct installation *in, const char *absent, bool has_c
 	bool needs_restart = report_pending(host);
 
 	if (absent) {
-		hosts_say(c, "Host %d of %s waits for %s.", host->self->node, host->inventory->name, absent);
+		hosts_say(c, "Host %d of %s is waiting for %s.", host->self->node, host->inventory->name, absent);
 		hosts_say(c, "Install those hosts next. If they are installed, check their logs and the firewall.");
 	} else {
 		/* A port that shows the old certificate until the restart would be waited for in vain. */
 		if (!needs_restart)
 			local_host_await_certificates(host);
-		hosts_say(c, "Host %d of %s serves, and its replicas are in sync.", host->self->node,
+		hosts_say(c, "Host %d of %s is ready, and its replicas are in sync.", host->self->node,
 			  host->inventory->name);
 	}
 	host_files_end(host);
@@ -445,6 +446,7 @@ int hosts_install(const struct cli *c)
 	if (!in.is_new)
 		show_differences(&in);
 	if (cli_has(c, "dry-run")) {
+		/* try_archive() in rollout/apply.c matches the first three words. */
 		hosts_say(c, "Would install in " HOSTS_ETC ": %s.", in.changed ? in.changed : "nothing");
 		print_result(&in, "checked", in.changed != NULL, false);
 	} else {

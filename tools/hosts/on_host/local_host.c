@@ -65,10 +65,10 @@ void local_host_lock(const struct cli *c)
 
 	for (int tries = 0; fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK; tries++) {
 		if (hosts_now_ms() >= deadline_ms)
-			hosts_fail(CLI_FAILED, "another \"moldau hosts\" is running on this host", NULL,
-				   "Wait until it has ended, or end it: that is safe at any moment.");
+			hosts_fail(CLI_FAILED, "another `moldau hosts` is running on this host", NULL,
+				   "Wait until that command finishes, or stop it, which is safe at any time.");
 		if (tries % (PROGRESS_MS / POLL_MS) == 0)
-			printable_line(stderr, "waiting for another \"moldau hosts\" on this host");
+			printable_line(stderr, "waiting for another `moldau hosts` on this host");
 		(void)nanosleep(&pause, NULL);
 	}
 }
@@ -250,8 +250,8 @@ static void check_services_run(const struct local_host *host, enum service last)
 {
 	for (enum service service = 0; service <= last; service++)
 		if (local_host_runs(host, service) && !service_is_running(service)) {
-			cli_error(hosts_format("%s has ended", service_name(service)), NULL,
-				  "Correct what its log says, and run this command again.");
+			cli_error(hosts_format("%s has exited", service_name(service)), NULL,
+				  "Fix the problem that its log reports, and run this command again.");
 			service_show_log(service);
 			hosts_exit(CLI_FAILED);
 		}
@@ -270,7 +270,7 @@ static void continue_wait(const struct local_host *host, struct wait *wait, enum
 	}
 	if (now - wait->start_ms >= wait->limit_ms) {
 		cli_error(hosts_format("still waiting after %lld s until %s", waited_s, what),
-			  "The daemons keep running. \"moldau health\" says what they wait for.", NULL);
+			  "The daemons keep running. `moldau health` shows what they are waiting for.", NULL);
 		service_show_log(service);
 		hosts_exit(CLI_FAILED);
 	}
@@ -290,9 +290,9 @@ static struct endpoint find_metrics(const struct local_host *host, enum service 
 		host_settings_find_endpoint(hosts_setting(&settings, name), NULL, host->self->address);
 
 	if (!metrics.host)
-		hosts_fail(CLI_FAILED, hosts_format("cannot tell whether %s serves", service_name(service)),
+		hosts_fail(CLI_FAILED, hosts_format("cannot tell whether %s is ready", service_name(service)),
 			   hosts_format("%s does not set %s", installed_settings(service), name),
-			   "Set it, if only to an address of 127.0.0.1.");
+			   "Set it. An address on 127.0.0.1 is enough.");
 	return metrics;
 }
 
@@ -422,7 +422,7 @@ void local_host_await_certificates(const struct local_host *host)
 		if (finding.state == CERTIFICATE_CURRENT)
 			return;
 		continue_wait(host, &wait, SERVICE_BROKER,
-			      hosts_format("%s shows the installed certificate", finding.where));
+			      hosts_format("%s presents the installed certificate", finding.where));
 	}
 }
 
@@ -448,12 +448,12 @@ static const char *find_broker_risk(const struct local_host *host)
 	const char *page = host_probe_page(find_metrics(host, SERVICE_BROKER), "/metrics");
 
 	if (find_metric(page, UNDER_REPLICATED) == MISSING || find_metric(page, FENCED_BROKERS) == MISSING)
-		return "its broker does not show its metrics";
+		return "its broker's metrics cannot be read";
 	if (find_metric(page, UNDER_REPLICATED) > 0)
 		return "partitions that it leads lack an in-sync replica on another host";
 	/* Only a partition's leader counts it as under-replicated, and this broker may be its last follower. */
 	if (find_metric(page, FENCED_BROKERS) > 0)
-		return "another broker is down; if it is gone for good, run \"moldau brokers unregister\"";
+		return "another broker is down; if it is gone for good, run `moldau brokers unregister`";
 	return NULL;
 }
 
@@ -479,7 +479,7 @@ static const char *find_certificate_risk(const struct local_host *host)
 		return NULL;
 	while (find_metric(host_probe_page(find_metrics(host, SERVICE_BROKER), METRICS_PAGE), QUORUM_TLS_FAILS) > 0) {
 		if (hosts_now_ms() - start_ms >= RELOAD_MS)
-			return "it gets no new TLS connection to a quorum node; see \"moldau hosts status\"";
+			return "this host cannot open a new TLS connection to a quorum node; see `moldau hosts status`";
 		(void)nanosleep(&pause, NULL);
 	}
 	return NULL;
@@ -540,7 +540,7 @@ static void check_previous_upgrade_is_finalized(const struct local_host *host)
 	if (level > 0 && level < META_LEVEL_FLOOR)
 		hosts_fail(CLI_FAILED,
 			   "the upgrade to " HOSTS_PREVIOUS_RELEASE " is not finalized, so nothing was restarted",
-			   NULL, "Run \"moldau upgrade finalize\", and then this command again.");
+			   NULL, "Run `moldau upgrade finalize`, and then this command again.");
 }
 
 void local_host_check_restart_is_safe(const struct local_host *host)
@@ -557,7 +557,7 @@ void local_host_check_restart_is_safe(const struct local_host *host)
 	if (!cli_has(host->cli, "provisional"))
 		host_files_commit();
 	hosts_fail(CLI_FAILED, "a restart of this host could stop the cluster now, so nothing was restarted",
-		   risk, "Wait until \"moldau health\" passes, or add --force.");
+		   risk, "Wait until `moldau health` passes, or add --force.");
 }
 
 static bool may_separate_brokers(const char *pending)
@@ -631,7 +631,7 @@ struct local_host local_host_open(const struct cli *c)
 	services_prepare(c);
 	local_host_lock(c);
 	if (!fs_exists(HOSTS_ETC "/" HOSTS_MANIFEST))
-		hosts_fail(CLI_FAILED, "\"moldau hosts install\" has not set up this host", NULL,
+		hosts_fail(CLI_FAILED, "`moldau hosts install` has not set up this host", NULL,
 			   "Run this command on a host of the cluster.");
 	return local_host_read(c, HOSTS_ETC);
 }
@@ -651,7 +651,7 @@ int hosts_restart(const struct cli *c)
 		host_files_begin(&host, &(struct hosts_files){ .n = 0 }, continues_install);
 	local_host_restart(&host, true, false);
 	host_files_end(&host);
-	hosts_say(c, "Host %d of %s serves, and its replicas are in sync.", host.self->node, host.inventory->name);
+	hosts_say(c, "Host %d of %s is ready, and its replicas are in sync.", host.self->node, host.inventory->name);
 	if (cli_json(c))
 		cli_print_json(json_pack("{s:s, s:i, s:s}", "name", host.inventory->name, "node", host.self->node,
 					 "state", "serving"),

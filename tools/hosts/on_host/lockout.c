@@ -136,5 +136,6 @@ void lockout_refuse(const struct cli *c, const char *lost)
 {
 	if (lost && !cli_has(c, "allow-lockout"))
 		hosts_fail(CLI_FAILED, "these settings would lock the clients out, so nothing was changed", lost,
-			   "Offer the new port or mechanism beside the old one. If you mean it, add --allow-lockout.");
+			   "Offer the new port or mechanism in addition to the old one. To continue anyway, "
+			   "add --allow-lockout.");
 }

@@ -116,7 +116,7 @@ void services_prepare(const struct cli *c)
 
 		if (!definition)
 			hosts_fail(CLI_FAILED, hosts_format("this host has no service %s", service_name(service)), NULL,
-				   "Install Moldau's package, or unpack its bundle and run that one's bin/moldau.");
+				   "Install Moldau's package, or unpack its bundle and run the bundle's bin/moldau.");
 		/* It would start with the example settings: without TLS, and as a cluster of its own. */
 		if (!strstr(definition, hosts_format(" %s", settings)) &&
 		    !strstr(definition, hosts_format("=%s", settings)))
@@ -322,7 +322,7 @@ void service_show_log(enum service service)
 
 	if (has_systemd()) {
 		(void)RUN(&output, "journalctl", "--no-pager", "--output=cat", "--lines", LOG_LINES, "--unit", name);
-		printable_line(stderr, "The end of \"journalctl --unit %s\":", name);
+		printable_line(stderr, "The end of `journalctl --unit %s`:", name);
 	} else {
 		(void)RUN(&output, "tail", "-n", LOG_LINES, file);
 		printable_line(stderr, "The end of %s:", file);

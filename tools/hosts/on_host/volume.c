@@ -52,8 +52,9 @@ static void give_to_user(const char *path)
 	const struct passwd *user = find_user();
 
 	if (lchown(path, user->pw_uid, user->pw_gid) != 0)
-		hosts_fail(CLI_FAILED, hosts_format("cannot give %s to the user " SERVICE_USER, path), strerror(errno),
-			   "Mount the volume for writing, and run this command again.");
+		hosts_fail(CLI_FAILED, hosts_format("cannot change the owner of %s to " SERVICE_USER, path),
+			   strerror(errno),
+			   "Mount the volume read-write, and run this command again.");
 }
 
 /* ---- the old volume ---- */
@@ -83,17 +84,18 @@ void volume_check_origin(const struct local_host *host, const char *files, const
 		const char *node = hosts_setting(&meta, "node.id");
 
 		if (cluster_id && !str_is(str_of(hosts_setting(&meta, "cluster.id")), cluster_id))
-			hosts_fail(CLI_FAILED, hosts_format("%s has data of another cluster", data), NULL, hint);
+			hosts_fail(CLI_FAILED, hosts_format("%s contains data of another cluster", data), NULL, hint);
 		if (!str_is(str_of(node), hosts_format("%d", host->self->node)))
 			hosts_fail(CLI_FAILED,
-				   hosts_format("%s has data of host %s, but the archive is for host %d", data,
+				   hosts_format("%s contains data of host %s, but the archive is for host %d", data,
 						node ? node : "(unknown)", host->self->node),
 				   NULL, hint);
 	}
 	if (!cluster_id && !cli_has(host->cli, "old-volume"))
-		hosts_fail(CLI_FAILED, "this machine has data, and no quorum can tell whether it is of this cluster",
+		hosts_fail(CLI_FAILED, "this machine contains data, and no quorum is available to confirm "
+				       "that the data belongs to this cluster",
 			   "Nothing was changed.",
-			   "If it is this host's old volume, run \"moldau hosts apply\" with --old-volume.");
+			   "If it is this host's old volume, run `moldau hosts apply` with --old-volume.");
 }
 
 /* Only the former user's files change, and no link is followed. The directory is last, so a second run finishes. */
@@ -110,7 +112,7 @@ static void take_directory_over(const char *data)
 	if (own.st_uid != 0 && stat(parent, &above) == 0 && above.st_uid == own.st_uid)
 		give_to_user(parent);
 	if (run_os(argv[0], argv, (struct run_streams){ RUN_INHERIT, RUN_INHERIT, RUN_INHERIT }) != 0)
-		hosts_fail(CLI_FAILED, hosts_format("cannot give %s to the user " SERVICE_USER, data), NULL,
+		hosts_fail(CLI_FAILED, hosts_format("cannot change the owner of %s to " SERVICE_USER, data), NULL,
 			   "Do that with chown -R, and run this command again.");
 }
 

@@ -93,29 +93,32 @@ static void check_hosts_match(const struct application *a)
 	const struct directory *d = &a->d;
 
 	if (a->survey->newest && strcmp(a->survey->newest->id, d->inventory->id) != 0)
-		hosts_fail(CLI_FAILED, "the hosts belong to a cluster that another \"moldau hosts init\" has made",
+		hosts_fail(CLI_FAILED, "the hosts belong to a cluster that another `moldau hosts init` has made",
 			   NULL,
-			   "\"moldau hosts pull\" makes its directory. Or see \"Starting over\" in moldau-hosts(1).");
+			   "`moldau hosts pull` creates a directory for that cluster. Or see \"Starting "
+			   "over\" in moldau-hosts(1).");
 	if (!survey_is_covered_by(a->survey, d->inventory))
 		hosts_fail(CLI_FAILED, "this directory lacks changes that were made from another copy of it",
 			   "No host was changed.",
-			   hosts_format("Run \"moldau hosts pull %s\", and make your change again.",
+			   hosts_format("Run `moldau hosts pull %s`, and make your change again.",
 					hosts_quote(d->path)));
 	for (const struct target *t = a->targets; t < a->targets + a->n; t++)
 		if (!t->found->files && !t->found->is_empty)
 			hosts_fail(CLI_FAILED,
 				   hosts_format("cannot read host %d at %s, so no host was changed", t->host->node,
 						t->host->address),
-				   hosts_format("It must run, have Moldau " HOSTS_PREVIOUS_RELEASE " or later, and let "
-						"you in as root or by --ssh. This was tried: %s",
+				   hosts_format("The "
+						"host must be up, have Moldau " HOSTS_PREVIOUS_RELEASE " or "
+						"later, and let "
+						"you log in as root or with --ssh. The command was: %s",
 						remote_format_prefix(d->cli, t->host->address)),
-				   "To go on without it, name each other host with --host.");
+				   "To continue without that host, name each other host with --host.");
 }
 
 static void require_login(const struct directory *d, const char *entries)
 {
 	if (!administrator_choose_login(d, entries).name)
-		hosts_fail(CLI_FAILED, "the hosts cannot be checked without the administrator's present password", NULL,
+		hosts_fail(CLI_FAILED, "the hosts cannot be checked without the administrator's current password", NULL,
 			   hosts_format("Copy the newest " DIRECTORY_ADMIN
 					" to %s, or run: moldau hosts reset-admin %s",
 					d->path, hosts_quote(d->path)));
@@ -141,8 +144,8 @@ static void require_client_port(const struct directory *d, const struct target *
 		if (host_probe_count_listening(endpoint) > 0)
 			return;
 	hosts_fail(CLI_FAILED, hosts_format("this machine cannot connect to %s, so no host was changed", endpoint),
-		   "The host serves, but a change could not be checked.",
-		   "Open that port to this machine, or run this command on one that reaches it.");
+		   "The host is ready, but a change could not be verified from here.",
+		   "Open that port to this machine, or run this command on a machine that can reach the port.");
 }
 
 /* ---- the options ---- */
@@ -204,7 +207,7 @@ static void undo_options(void)
 				(void)unlink(directory_host_file(&changed, host, files.names[k]));
 	}
 	directory_publish(&changed);
-	printable_line(stderr, "%s has the settings from before this command again.", changed.path);
+	printable_line(stderr, "The settings in %s were rolled back to those before this command.", changed.path);
 }
 
 static void update_directory(const struct directory *d)
@@ -240,9 +243,12 @@ static json_t *try_archive(const struct application *a, const struct target *t)
 			    &messages)) {
 		hosts_show_lines(messages);
 		hosts_fail(CLI_FAILED,
-			   hosts_format("host %d refuses its archive, so no host was changed", t->host->node), NULL,
-			   "Correct what it says above, and run this command again.");
+			   hosts_format("host %d rejected its archive, so no host was changed", t->host->node), NULL,
+			   "Fix the problem reported above, and run this command again.");
 	}
+	/* The host, whatever its release, cannot know that the real installation follows its dry run. */
+	if (!cli_has(a->d.cli, "dry-run"))
+		messages = hosts_replace_all(messages, "Would install in ", "Will install in ");
 	for (struct str rest = str_of(messages); rest.len > 0;) {
 		struct str line = str_next_field(&rest, '\n');
 
@@ -295,9 +301,9 @@ static void protect_working_host(const struct directory *d, const struct invento
 				 const struct inventory_host *suspect)
 {
 	if (rollout_check_host(d, next, CHECK_RECORD) && !rollout_check_host(d, suspect, CHECK_RECORD))
-		hosts_fail(CLI_FAILED, hosts_format("the change has stopped at host %d", suspect->node),
-			   "That host takes no record, while another one does.",
-			   "Repair it first. To go on without it, name each other host with --host.");
+		hosts_fail(CLI_FAILED, hosts_format("the change stopped at host %d", suspect->node),
+			   "A test record cannot be written through that host, although it can through another host.",
+			   "Repair it first. To continue without that host, name each other host with --host.");
 }
 
 static void change_host(struct application *a, struct target *t, const char *done)
@@ -316,9 +322,12 @@ static void change_host(struct application *a, struct target *t, const char *don
 	bool works = rollout_change_host(&a->d, t->host, &change, &t->passed);
 
 	if (!works)
-		hosts_fail(CLI_FAILED, hosts_format("the change has stopped at host %d", t->host->node),
-			   done ? hosts_format("These hosts have it: %s.", done) : "No other host was changed.",
-			   "Correct what is said above, and run \"moldau hosts apply\" again.");
+		hosts_fail(CLI_FAILED, hosts_format("the change stopped at host %d", t->host->node),
+			   done ? hosts_format("The change is installed on these hosts: %s.",
+					       done) :
+				  "No other host was changed.",
+			   hosts_format("Fix the problem reported above, and run `moldau hosts apply %s` again.",
+					hosts_quote(a->d.path)));
 	hosts_on_failure(NULL);
 	if (!a->has_quorum || (t->passed & CHECK_RECORD))
 		return;
@@ -357,8 +366,9 @@ static void check_result(const struct application *a)
 	if (works && is_whole)
 		works = rollout_check_host(d, a->targets->host, CHECK_HEALTH);
 	if (!works)
-		hosts_fail(CLI_FAILED, "the hosts have their archives, but the cluster does not pass the checks", NULL,
-			   "Correct what is said above, and run \"moldau hosts apply\" again.");
+		hosts_fail(CLI_FAILED, "the archives are installed, but the cluster does not pass the checks", NULL,
+			   hosts_format("Fix the problem reported above, and run `moldau hosts apply %s` again.",
+					hosts_quote(a->d.path)));
 }
 
 /*
@@ -371,8 +381,10 @@ static void restart_for_edit(const struct application *a, struct target *t)
 
 	hosts_say(a->d.cli, "The broker of host %d has not loaded all settings of its file.", t->host->node);
 	if (!rollout_change_host(&a->d, t->host, &change, &t->passed))
-		hosts_fail(CLI_FAILED, hosts_format("the change has stopped at host %d", t->host->node), NULL,
-			   "Correct what is said above, and run \"moldau hosts apply\" with --restart.");
+		hosts_fail(CLI_FAILED, hosts_format("the change stopped at host %d", t->host->node), NULL,
+			   hosts_format("Fix the problem reported above, and run `moldau hosts apply %s` "
+					"with --restart.",
+					hosts_quote(a->d.path)));
 }
 
 static void note_partial_retention(const struct application *a, const struct hosts_names *asked)
@@ -382,8 +394,9 @@ static void note_partial_retention(const struct application *a, const struct hos
 	for (int i = 0; i < asked->n; i++)
 		has_retention |= str_has_prefix(str_of(asked->v[i]), STR("log.retention."));
 	if (has_retention && a->n < a->d.inventory->n)
-		hosts_say(a->d.cli, "While the hosts differ in the time of retention, the longest counts. "
-				    "To shorten it at once, use \"moldau configs set\".");
+		hosts_say(a->d.cli, "While the hosts have different retention times, the longest applies. "
+				    "To shorten it at once, use `moldau configs set --profile %s`.",
+			  a->d.inventory->profile);
 }
 
 static void read_settings_back(struct application *a)
@@ -453,10 +466,11 @@ static void report_release(const struct application *a)
 	const char *release = outcome_get_release(a->survey, t->host);
 
 	if (release && strcmp(release, PACKAGE_VERSION) != 0)
-		hosts_warn("the restarted hosts run release %s, and this command is of release %s", release,
+		hosts_warn("the restarted hosts run release %s, and this command is from release %s", release,
 			   PACKAGE_VERSION);
 	else
-		hosts_say(d->cli, "When you no longer need the way back, run: moldau upgrade finalize --profile %s",
+		hosts_say(d->cli,
+			  "When you no longer need to be able to downgrade, run: moldau upgrade finalize --profile %s",
 			  d->inventory->profile);
 }
 
@@ -467,7 +481,7 @@ static void report_outcome(const struct application *a)
 	for (int i = 0; i < a->differences.n; i++)
 		hosts_warn("%s", a->differences.v[i]);
 	if (a->is_defeated)
-		hosts_fail(CLI_FAILED, "the hosts have their archives, but the change is not in effect", NULL,
+		hosts_fail(CLI_FAILED, "the archives are installed, but the change is not in effect", NULL,
 			   "Do what the warnings above say.");
 	if (a->differences.n > 0)
 		hosts_say(d->cli, "The hosts pass all checks, but see the warnings above.");
@@ -528,7 +542,7 @@ int apply_directory(const struct directory *d)
 	/* --ssh has worked by now. It is remembered here, since the commands that a failure suggests need it. */
 	remote_remember_option(d->cli);
 	if (lacks_lease && a.has_quorum)
-		hosts_warn("this machine does not reach the quorum, so let nobody else change the hosts now");
+		hosts_warn("this machine cannot reach the quorum, so make sure that nobody else changes the hosts now");
 	if (is_dry_run) {
 		a.d = copy_directory(d, "dry-run");
 	} else {

@@ -27,7 +27,8 @@
 #define WORDS_MAX 16
 #define WORDS(...) ((const char *const[]){ __VA_ARGS__, NULL })
 
-const char client_check_skipped[] = "The cluster has had no topic, so no record is written: it can still be restored.";
+const char client_check_skipped[] =
+	"No test record is written: the cluster has never had a topic, so it can still be restored.";
 
 static const char *name_topic(const struct client_check *check)
 {
@@ -139,7 +140,7 @@ static int call_advertised_address(struct kc *k, const struct client_check *chec
 const char *client_check_login(const struct client_check *check)
 {
 	if (!check->login.name)
-		return "The directory does not have the administrator's present password.";
+		return "The directory does not have the administrator's current password.";
 	return run_call(check, call_advertised_address);
 }
 
@@ -217,7 +218,7 @@ static const char *write_and_read(const struct client_check *check)
 		failure = run_command(check, WORDS("consume", topic, "--from-beginning", "--exit-at-end", "--raw"),
 				      RUN_INHERIT, &output);
 	if (!failure && !strstr(output, record))
-		return "The record was acknowledged, but a consumer does not get it.";
+		return "The record was acknowledged, but a consumer did not receive it.";
 	return failure;
 }
 

@@ -47,7 +47,7 @@ static void check_host_can_start(const struct directory *d, const struct invento
 	if (!run_on_host(d, host, "start --dry-run"))
 		hosts_fail(CLI_FAILED,
 			   hosts_format("host %d could not start again, so no host was stopped", host->node), NULL,
-			   "Correct what it says above, and run this command again.");
+			   "Fix the problem reported above, and run this command again.");
 }
 
 void offline_check_hosts(const struct directory *d, const struct survey *survey,
@@ -83,8 +83,8 @@ void offline_restart_hosts(const struct directory *d, const struct inventory_hos
 			if (!run_on_host(d, hosts[i], rounds[round].arguments))
 				hosts_fail(CLI_FAILED,
 					   hosts_format("the restart has failed at host %d", hosts[i]->node),
-					   "The cluster may be down. Its data is kept.",
-					   "Correct what is said above, and run this command again.");
+					   "The cluster may be down. Its data is intact.",
+					   "Fix the problem reported above, and run this command again.");
 		}
 	}
 }

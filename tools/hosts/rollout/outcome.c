@@ -167,9 +167,10 @@ struct outcome outcome_read(const struct directory *d, const struct inventory_ho
 		struct outcome outcome = { .is_defeated = false };
 
 		if (!reported && is_late)
-			hosts_fail(CLI_FAILED, hosts_format("cannot read the settings of broker %d back", host->node),
-				   "The hosts have their archives.",
-				   "See \"moldau health\", and run this command again.");
+			hosts_fail(CLI_FAILED, hosts_format("cannot read back the settings of broker %d", host->node),
+				   "The archives are installed.",
+				   hosts_format("See `moldau health --profile %s`, and run this command again.",
+						d->inventory->profile));
 		if (!reported)
 			continue;
 		bool is_settled = compare_settings(d, host, reported, asked, &outcome);

@@ -39,11 +39,11 @@ static const char *name_check(unsigned check)
 {
 	switch (check) {
 	case CHECK_LOGIN:
-		return "a new login";
+		return "login";
 	case CHECK_RECORD:
-		return "a record written and read";
+		return "produce and consume";
 	case CHECK_BUCKET:
-		return "the bucket";
+		return "bucket";
 	default:
 		return "health";
 	}
@@ -101,14 +101,14 @@ static bool pass_checks(const struct step *step, unsigned checks)
 			continue;
 		}
 		if (failure) {
-			printable_line(stderr, "Host %d fails the check of %s:", host->node, name_check(check));
+			printable_line(stderr, "Host %d failed the %s check:", host->node, name_check(check));
 			hosts_show_lines(failure);
 			return false;
 		}
 		passed = hosts_enumerate(passed, name_check(check));
 	}
 	if (passed && checks != CHECK_HEALTH)
-		hosts_say(step->client.d->cli, "Host %d is checked: %s.", host->node, passed);
+		hosts_say(step->client.d->cli, "Host %d passed these checks: %s.", host->node, passed);
 	return true;
 }
 
@@ -128,7 +128,7 @@ static bool passes_before(const struct step *step, unsigned check)
 
 	if (!failure || failure == client_check_skipped)
 		return true;
-	hosts_warn("host %d fails the check of %s before the change", step->client.host->node, name_check(check));
+	hosts_warn("host %d already failed the %s check before the change", step->client.host->node, name_check(check));
 	return false;
 }
 
@@ -185,7 +185,7 @@ static bool settle_interrupted_change(struct step *step)
 {
 	if (!step->found->is_provisional || !step->found->has_quorum || !step->client.login.name)
 		return true;
-	hosts_say(step->client.d->cli, "Host %d has a change that was interrupted.", step->client.host->node);
+	hosts_say(step->client.d->cli, "An earlier change on host %d was interrupted.", step->client.host->node);
 	if (pass_checks(step, CHECK_LOGIN | CHECK_RECORD))
 		return run_on_host(step, "commit", NULL) && read_host(step);
 	roll_back(step);
