@@ -63,8 +63,9 @@ static const struct cli_verb verbs[] = {
 	{ "reset-admin", 1, 1, "DIR", "give the admin user a new password" },
 	{ "rotate", 1, 1, "DIR", "replace the CA and the cluster's secrets" },
 	{ "export", 0, 0, "", "on a host: print its installed configuration, for pull" },
-	{ "commit", 0, 0, "", "on a host: keep a provisional installation" },
-	{ "rollback", 0, 0, "", "on a host: undo a provisional installation" },
+	/* The Ansible role looks for --provisional in `moldau hosts --help`, to learn that a host can roll back. */
+	{ "commit", 0, 0, "", "on a host: keep a --provisional installation" },
+	{ "rollback", 0, 0, "", "on a host: undo a --provisional installation" },
 	{ "stop", 0, 1, "[broker]", "on a host: stop its daemons for maintenance" },
 	{ "start", 0, 0, "", "on a host: start its daemons" },
 };
