@@ -59,6 +59,7 @@ struct producer {
 	int32_t turn;			/* where records without a key go */
 	int64_t batch_max;
 	struct batch_builder *b;
+	struct line_range *batch_lines;	/* by partition, like b */
 	uint64_t aborted, lines;
 	uint64_t due_ms;		/* what was read is sent then, if the input pauses; 0: all has been sent */
 	struct record_input input;
@@ -98,7 +99,7 @@ static int queue_batch(struct producer *p, int32_t part)
 		return CLI_OK;
 	if (part == p->turn)
 		p->turn = (p->turn + 1) % p->parts;
-	return sender_add(&p->sender, part, &p->b[part]);
+	return sender_add(&p->sender, part, &p->b[part], p->batch_lines[part]);
 }
 
 static int flush_all(struct producer *p)
@@ -125,7 +126,8 @@ static int refuse_line(struct producer *p, uint64_t line, const char *why, const
 static int too_long(struct producer *p, uint64_t line)
 {
 	return refuse_line(p, line, p->takes_large_records ? "it is longer than 256 MiB" :
-						       "a line is longer than a batch can be (900 KiB)", NULL);
+						       "the line is longer than the maximum batch size "
+						       "(900 KiB)", NULL);
 }
 
 static int32_t choose_partition(const struct producer *p, const struct input_record *r)
@@ -141,9 +143,15 @@ static int32_t choose_partition(const struct producer *p, const struct input_rec
 
 static bool add_to_batch(struct producer *p, int32_t part, const struct input_record *r)
 {
-	return p->b[part].records < p->batch_max &&
-	       batch_builder_add(&p->b[part], r->timestamp, r->parts[PART_KEY], r->parts[PART_VALUE], r->headers,
-				 r->headers_n) == OK;
+	if (p->b[part].records >= p->batch_max)
+		return false;
+	if (batch_builder_add(&p->b[part], r->timestamp, r->parts[PART_KEY], r->parts[PART_VALUE], r->headers,
+			      r->headers_n) != OK)
+		return false;
+	if (p->b[part].records == 1)
+		p->batch_lines[part].first = p->lines;
+	p->batch_lines[part].last = p->lines;
+	return true;
 }
 
 /* Whether it is too large is up to the topic's max.message.bytes. */
@@ -181,7 +189,7 @@ static int add(struct producer *p, const char *line, size_t len)
 	int32_t part = choose_partition(p, &r);
 
 	if (part >= p->parts)
-		return refuse_line(p, p->lines, "the topic lacks the partition that it names",
+		return refuse_line(p, p->lines, "the line names a partition that the topic does not have",
 				   "Add partitions, or give --repartition to choose them by key.");
 	clock_gettime(CLOCK_REALTIME, &now);
 	if (r.timestamp == RECORD_INPUT_NOW)
@@ -207,6 +215,7 @@ static int find_topic(struct producer *p)
 	p->parts = m.topics[0].partitions_n;
 	p->partition = p->c ? (int32_t)cli_number(p->c, "partition", -1, 0, p->parts - 1) : -1;
 	p->b = mem_alloc((size_t)p->parts * sizeof *p->b);
+	p->batch_lines = mem_alloc((size_t)p->parts * sizeof *p->batch_lines);
 	for (int32_t i = 0; i < p->parts; i++)
 		batch_builder_init(&p->b[i], BATCH_BYTES);
 	arena_reset(kc_arena(p->k));
@@ -356,6 +365,7 @@ static int send_to_topic(struct producer *p)
 	for (int32_t i = 0; i < p->parts; i++)
 		batch_builder_release(&p->b[i]);
 	mem_free(p->b);
+	mem_free(p->batch_lines);
 	return st;
 }
 
@@ -396,7 +406,7 @@ static int run(struct producer *p)
 			p->sender.batches == 1 ? "" : "es");
 	record_input_report(&p->input);
 	if (p->aborted > 0)
-		fprintf(stderr, "left out %llu of aborted transactions\n", (unsigned long long)p->aborted);
+		fprintf(stderr, "skipped records of aborted transactions: %llu\n", (unsigned long long)p->aborted);
 	return st;
 }
 
@@ -407,7 +417,7 @@ static int run_produce_command(const struct cli *c)
 	bool has_topic = c->n_args + cli_has(c, "topic") == 1 && !cli_values(c, "topic", 1);
 	if (!has_topic || id < 0 || (strcmp(acks, "all") != 0 && strcmp(acks, "1") != 0 && strcmp(acks, "0") != 0)) {
 		cli_error(!has_topic ? "name one topic" : id < 0 ?
-			  "--compression is none, gzip, snappy, lz4 or zstd" : "--acks is all, 1 or 0",
+			  "--compression must be none, gzip, snappy, lz4 or zstd" : "--acks must be all, 1 or 0",
 			  !has_topic ? "moldau produce TOPIC [OPTION]..." : id < 0 ? codec : acks, NULL);
 		return CLI_USAGE;
 	}

@@ -18,6 +18,7 @@
 struct queued_batch {
 	struct bytes data;		/* owned */
 	int32_t records;
+	struct line_range lines;
 	bool is_delivered;
 };
 
@@ -53,8 +54,20 @@ static void refresh_leaders(struct sender *s, struct kafka_route *route)
 		s->refreshed = time(NULL);
 }
 
+static int report_refusal(struct line_range lines, int16_t code, struct str message)
+{
+	char what[128];
+
+	if (lines.first == lines.last)
+		snprintf(what, sizeof what, "the record on line %llu was refused", (unsigned long long)lines.first);
+	else
+		snprintf(what, sizeof what, "a batch of records from lines %llu to %llu was refused",
+			 (unsigned long long)lines.first, (unsigned long long)lines.last);
+	return kc_refused(what, code, message);
+}
+
 /* Again and again while the broker or the partition's leader is away. */
-static int send_batch(struct sender *s, int32_t part, struct bytes batch)
+static int send_batch(struct sender *s, int32_t part, const struct queued_batch *batch)
 {
 	struct kafka_route route = route_to_partition(s->topic, part);
 	struct produce_request q;
@@ -76,7 +89,7 @@ static int send_batch(struct sender *s, int32_t part, struct bytes batch)
 	t.partition_data = &d;
 	t.partition_data_n = 1;
 	d.index = part;
-	d.records = batch;
+	d.records = batch->data;
 	if (s->acks == 0)
 		refresh_leaders(s, &route);
 	int err = kc_route(s->k, &route, s->id < 0 && s->acks == -1 ? KC_RETRY_LOOKUP : KC_RETRY, KAFKA_PRODUCE,
@@ -89,7 +102,7 @@ static int send_batch(struct sender *s, int32_t part, struct bytes batch)
 	if (err != OK || (!a && code == 0 && s->acks != 0))
 		return kc_fail(s->k, "cannot produce", err != OK ? err : E_BAD);
 	if (code != 0 && code != KAFKA_DUPLICATE_SEQUENCE_NUMBER)
-		return kc_refused("the records were refused", code, a ? a->error_message : STR_NULL);
+		return report_refusal(batch->lines, code, a ? a->error_message : STR_NULL);
 	return CLI_OK;
 }
 
@@ -181,7 +194,7 @@ static int empty_queue(struct sender *s, int32_t part, int status)
 
 	for (struct queued_batch *batch = queue->v; batch < queue->v + queue->n; batch++) {
 		if (!batch->is_delivered && status == CLI_OK) {
-			status = send_batch(s, part, batch->data);
+			status = send_batch(s, part, batch);
 			batch->is_delivered = status == CLI_OK;
 			arena_reset(kc_arena(s->k));
 		}
@@ -209,7 +222,7 @@ int sender_flush(struct sender *s)
 	return status;
 }
 
-int sender_add(struct sender *s, int32_t part, struct batch_builder *builder)
+int sender_add(struct sender *s, int32_t part, struct batch_builder *builder, struct line_range lines)
 {
 	struct send_queue *queue = &s->queues[part];
 	struct batch_stamp stamp = BATCH_STAMP;
@@ -228,7 +241,11 @@ int sender_add(struct sender *s, int32_t part, struct batch_builder *builder)
 	if (err != OK)
 		return kc_fail(s->k, "cannot build a batch", err);
 	data = (const uint8_t *)mem_strdup((const char *)data, len);
-	queue->v[queue->n++] = (struct queued_batch){ .data = { data, (int32_t)len }, .records = records };
+	queue->v[queue->n++] = (struct queued_batch){
+		.data = { data, (int32_t)len },
+		.records = records,
+		.lines = lines,
+	};
 	queue->sequence = (int32_t)(((uint32_t)queue->sequence + (uint32_t)records) & INT32_MAX);
 	s->queued_bytes += len;
 	return queue->n == QUEUE_BATCHES || s->queued_bytes >= ROUND_BYTES ? sender_flush(s) : CLI_OK;

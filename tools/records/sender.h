@@ -13,6 +13,11 @@
 #include "tools/kclient.h"
 #include "wire/batch.h"
 
+/* The input lines of a batch's first and last record. Lines between them may have gone to other partitions. */
+struct line_range {
+	uint64_t first, last;
+};
+
 struct sender {
 	/* Set by the caller. */
 	struct kc *k;
@@ -35,7 +40,7 @@ struct sender {
 /* These return the exit status, and have printed any error. sender_close() must follow in any case. */
 int sender_open(struct sender *s, int32_t parts);
 /* Empties the builder into the partition's queue, and sends a round if there is no more room. */
-int sender_add(struct sender *s, int32_t part, struct batch_builder *builder);
+int sender_add(struct sender *s, int32_t part, struct batch_builder *builder, struct line_range lines);
 int sender_flush(struct sender *s);
 void sender_close(struct sender *s);
 
