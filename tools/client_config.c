@@ -201,7 +201,9 @@ const char *client_config_bootstrap(const struct client_config *config, const st
 	if (!list || kafka_bootstrap_check(str_of(list), &invalid))
 		return list;
 	(void)snprintf(address, sizeof address, "%.*s", (int)invalid.len, invalid.p);
-	cli_error("--bootstrap is HOST:PORT, a port from 1 to 65535", address, "Separate several brokers with commas.");
+	cli_error("--bootstrap must be HOST:PORT, with a port from 1 to "
+		  "65535",
+		  address, "Separate several brokers with commas.");
 	exit(CLI_USAGE);
 }
 
@@ -223,7 +225,8 @@ static struct str read_token(struct client_config *config)
 	struct str url = get_trimmed(config, TOKEN_URL);
 
 	if (!str_skip_prefix(&url, "file:"))
-		refuse("OAUTHBEARER needs " TOKEN_URL "=file:PATH", "The command does not ask an identity provider.");
+		refuse("OAUTHBEARER needs " TOKEN_URL "=file:PATH",
+		       "This command does not request tokens from an identity provider.");
 	char *path = mem_strdup(url.p, (size_t)url.len);
 
 	mem_free(config->token);

@@ -11,6 +11,7 @@
 #include "os/log_os.h"
 #include "os/net/net_os.h"
 #include "os/net/proxy_os.h"
+#include "suggest.h"
 #include "tools/control/access_requests.h"
 #include "tools/profile/destination.h"
 #include "wire/kafka_api.h"
@@ -95,7 +96,7 @@ static void tell_of_wrong_broker(struct kc *k)
 	if (k->wrong_broker_told)
 		return;
 	k->wrong_broker_told = true;
-	snprintf(what, sizeof what, "broker %d cannot be asked", k->result.node);
+	snprintf(what, sizeof what, "cannot query broker %d", k->result.node);
 	cli_error(what, k->failure.refusal,
 		  "Correct advertised.listeners, or connect to a listener on which each broker has its own address.");
 }
@@ -119,9 +120,9 @@ static void tell_of_wait(struct kc *k, int err, int16_t code, uint64_t waited_ms
 		return;
 	k->away_told = true;
 	if (err != OK)
-		cli_error("the broker is away; waiting for it", NULL, NULL);
+		cli_error("the broker is unreachable; waiting for it", NULL, NULL);
 	else
-		cli_error("the broker cannot do it now; trying again", kafka_error_name(code), NULL);
+		cli_error("the broker returned a retriable error; trying again", kafka_error_name(code), NULL);
 }
 
 static void on_retry(void *ctx, const struct kafka_result *result, uint64_t waited_ms)
@@ -340,7 +341,7 @@ static void report_unreachable(const struct kc *k, int err, bool is_kafka_tool)
 	if (k->config.name[0]) {
 		char origin[sizeof k->config.name + 32];
 
-		snprintf(origin, sizeof origin, "the address is that of %s", k->config.name);
+		snprintf(origin, sizeof origin, "the address comes from %s", k->config.name);
 		cli_error(what, origin, err == E_PERM ? "Check the credentials." : NULL);
 		return;
 	}
@@ -348,7 +349,7 @@ static void report_unreachable(const struct kc *k, int err, bool is_kafka_tool)
 		cli_error(what, NULL, "Check --bootstrap-server. A listener with TLS or SASL needs --command-config.");
 		return;
 	}
-	cli_error(what, NULL, is_refused ? "Check the file of --command-config." : k->failure.was_open ?
+	cli_error(what, NULL, is_refused ? "Check the --command-config file." : k->failure.was_open ?
 		  "Is that the port for Kafka clients? Name another one with --bootstrap HOST:PORT. "
 		  "A port with TLS needs --command-config." :
 		  "Is the cluster running (moldau dev)? Name another broker with --bootstrap HOST:PORT. "
@@ -670,40 +671,54 @@ int kc_fail(struct kc *k, const char *what, int err)
 	snprintf(line, sizeof line, "%s: %s", what,
 		 err == E_CLOSED ? "the broker closed the connection" : kc_reason(k, err));
 	cli_error(line, NULL, err == E_CLOSED && !k->config.sasl ?
-		  "Try again; if it stays, look at the broker's log. A port with SASL needs --command-config." :
+		  "Try again; if the error persists, look at the broker's log. A port with SASL needs "
+		  "--command-config." :
 		  err == E_CLOSED || err == E_TIMEOUT ?
-		  "Try again; if it stays, look at the broker's log." : NULL);
+		  "Try again; if the error persists, look at the broker's log." : NULL);
 	return err == E_CLOSED || err == E_TIMEOUT ? CLI_UNREACHABLE : CLI_FAILED;
 }
 
 /* What to do next; NULL: the error says it. */
-static const char *next_step(int16_t code)
+static const char *usual_step(int16_t code)
 {
 	switch (code) {
 	case KAFKA_UNKNOWN_TOPIC_OR_PARTITION:
-		return "\"moldau topics list\" shows what there is, \"moldau topics create\" makes one.";
+		return "`moldau topics list` shows the existing topics, and `moldau topics create` creates a topic.";
 	case KAFKA_TOPIC_ALREADY_EXISTS:
-		return "\"moldau topics alter\" changes its settings; with --if-not-exists this is no error.";
+		return "`moldau topics alter` changes the topic's settings. Use --if-not-exists to ignore this error.";
 	case KAFKA_INVALID_CONFIG:
 		return "\"man moldau-broker.conf\" lists the settings under TOPIC SETTINGS.";
 	case KAFKA_MESSAGE_TOO_LARGE:
-		return "Send fewer records a batch (--batch), or raise the topic's max.message.bytes.";
+		return "Send fewer records per batch (--batch), or raise the topic's max.message.bytes.";
 	case KAFKA_RECORD_LIST_TOO_LARGE:
-		return "Send fewer records a batch (--batch), or raise the topic's segment.bytes.";
+		return "Send fewer records per batch (--batch), or raise the topic's segment.bytes.";
 	case KAFKA_NOT_LEADER_OR_FOLLOWER:
-		return "Try again; if it stays, look at the broker's log.";
+		return "Try again; if the error persists, look at the broker's log.";
 	case KAFKA_GROUP_ID_NOT_FOUND:
-		return "\"moldau groups list\" shows what there is.";
+		return "`moldau groups list` shows the existing groups.";
 	case KAFKA_TOPIC_AUTHORIZATION_FAILED:
 	case KAFKA_GROUP_AUTHORIZATION_FAILED:
 	case KAFKA_CLUSTER_AUTHORIZATION_FAILED:
-		return "\"moldau clients refusals\" and the broker's log name the missing permission; "
-		       "\"moldau acls add\" grants it.";
+		return "`moldau clients refusals` and the broker's log name the missing permission; `moldau acls add` "
+		       "grants it.";
 	case KAFKA_NON_EMPTY_GROUP:
-		return "End them first; \"moldau groups describe\" shows where they are.";
+		return "Stop the group's members first; `moldau groups describe` shows their hosts.";
 	default:
 		return NULL;
 	}
+}
+
+/* An error never recommends the command that has just failed. */
+static const char *next_step(int16_t code)
+{
+	const char *step = usual_step(code);
+
+	if (!step || !suggest_names_running(step))
+		return step;
+	if (code == KAFKA_TOPIC_AUTHORIZATION_FAILED || code == KAFKA_GROUP_AUTHORIZATION_FAILED ||
+	    code == KAFKA_CLUSTER_AUTHORIZATION_FAILED)
+		return "The broker's log names the missing permission. Run the command as a user who has it.";
+	return NULL;
 }
 
 int kc_refused_because(const char *what, int16_t code, const char *reason, const char *advice)

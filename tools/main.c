@@ -78,7 +78,7 @@ static void check_output(void)
 	errno = 0;
 	if (fclose(stdout) == 0 && !lost)
 		return;
-	cli_error("not everything could be written to the standard output", errno ? strerror(errno) : NULL, NULL);
+	cli_error("some output could not be written to standard output", errno ? strerror(errno) : NULL, NULL);
 	_exit(CLI_FAILED);
 }
 

@@ -35,6 +35,20 @@ void suggest_init(const struct command_group *groups, const struct cli_command *
 	running.line = c;
 }
 
+bool suggest_names_running(const char *text)
+{
+	const struct cli_command *command = running.command;
+	char words[128];
+
+	if (!command)
+		return false;
+	if (command->verbs_n > 0)
+		snprintf(words, sizeof words, OPENING "%s %s`", command->name, command->verbs[running.line->verb].name);
+	else
+		snprintf(words, sizeof words, OPENING "%s`", command->name);
+	return strstr(text, words) != NULL;
+}
+
 char *suggest_quote(const char *word)
 {
 	static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:,/";

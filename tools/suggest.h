@@ -18,6 +18,9 @@ void suggest_init(const struct command_group *groups, const struct cli_command *
 /* Like printable_line(), for a line that may suggest commands. */
 void suggest_line(FILE *to, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
+/* Whether the text suggests the very command and verb that are running. */
+bool suggest_names_running(const char *text);
+
 /* The caller frees what these return. */
 char *suggest_copy(const char *text);
 /* The options for a suggestion without backticks, each after a space. The name is that of a command: "consume". */

@@ -313,7 +313,8 @@ static struct refusal admit(struct shard *s, struct group *g, const heartbeat_re
 	const struct consumer_member *m = consumer_member_find(g, r->member_id);
 
 	if (!g && !offsets_have_memory(s, NULL, group_bytes(r->group_id)))
-		return (struct refusal){ KAFKA_COORDINATOR_NOT_AVAILABLE, "Groups use all of offsets.memory.bytes." };
+		return (struct refusal){ KAFKA_COORDINATOR_NOT_AVAILABLE,
+					 "Groups have reached the memory limit offsets.memory.bytes." };
 	if (g && g->share)
 		return (struct refusal){ KAFKA_GROUP_ID_NOT_FOUND, "The group is a share group." };
 	if (g && g->streams)
@@ -449,7 +450,8 @@ static struct refusal update_group(struct shard *s, struct group_call *c, const 
 	member_metadata_value metadata = requested_metadata(m, c, r);
 
 	if (!(m && consumer_same_metadata(m, &metadata)) && !consumer_has_memory(s, g, m, &metadata))
-		return (struct refusal){ KAFKA_COORDINATOR_NOT_AVAILABLE, "Members use all of groups.memory.bytes." };
+		return (struct refusal){ KAFKA_COORDINATOR_NOT_AVAILABLE,
+					 "Members have reached the memory limit groups.memory.bytes." };
 	if (consumer_update_member(s, c, r->group_id, r->member_id, &metadata, STR_NULL))
 		return ACCEPTED;
 	if (!may_postpone_targets(g, m, r))

@@ -398,7 +398,8 @@ static bool admit(struct shard *s, struct group_call *c, const heartbeat_request
 	else if (!m && g && g->share->members.n >= (uint32_t)s->conf->share.max_size)
 		refuse(s, c, KAFKA_GROUP_MAX_SIZE_REACHED, "The group is at group.share.max.size.");
 	else if (!g && !offsets_have_memory(s, NULL, group_bytes(r->group_id)))
-		refuse(s, c, KAFKA_COORDINATOR_NOT_AVAILABLE, "Groups use all of offsets.memory.bytes.");
+		refuse(s, c, KAFKA_COORDINATOR_NOT_AVAILABLE,
+		       "Groups have reached the memory limit offsets.memory.bytes.");
 	else
 		return true;
 	return false;
@@ -516,7 +517,8 @@ void shard_share_heartbeat(struct shard *s, struct group_call *c, heartbeat_requ
 	if (update_member(s, c, r))
 		write_resume(s, c, r, respond);
 	else
-		refuse(s, c, KAFKA_COORDINATOR_NOT_AVAILABLE, "Members use all of groups.memory.bytes.");
+		refuse(s, c, KAFKA_COORDINATOR_NOT_AVAILABLE,
+		       "Members have reached the memory limit groups.memory.bytes.");
 }
 
 /* ---- ShareGroupDescribe ---- */

@@ -213,7 +213,7 @@ static int read_bindings(struct kc *k, struct bindings *b)
 	       !str_is_nocase(str_of(pattern ? pattern : "literal"), patterns[acl.pattern]))
 		acl.pattern++;
 	if (acl.pattern > ACL_PREFIXED)
-		return admin_command_usage("this is no --resource-pattern-type for this command", pattern);
+		return admin_command_usage("invalid --resource-pattern-type for this command", pattern);
 	b->is_literal = pattern && acl.pattern == ACL_LITERAL;
 	for (int i = 0; cli_values(b->c, "operation", i); i++) {
 		int operation = acl_parse_operation(str_of(cli_values(b->c, "operation", i)));
@@ -234,7 +234,7 @@ static int read_bindings(struct kc *k, struct bindings *b)
 	}
 	if (b->n == 0)
 		return admin_command_usage("--producer and --consumer need --topic", NULL);
-	return b->n > BINDINGS_MAX ? admin_command_usage("these are more than 10000 ACLs", NULL) : CLI_OK;
+	return b->n > BINDINGS_MAX ? admin_command_usage("these options expand to more than 10000 ACLs", NULL) : CLI_OK;
 }
 
 void acls_add_described(json_t *rows, const struct describe_acls_response *r)
@@ -292,7 +292,8 @@ static void print_list(const struct cli *c, json_t *rows)
 	(void)fflush(stdout);
 	if (problems > 0)
 		cli_error("the ACLs with a problem never match, so they allow and deny nothing", NULL,
-			  "Add what was meant, and remove them. A name with * needs --resource-pattern-type literal.");
+			  "Add the intended ACLs, and remove the faulty ones. A name with * needs "
+			  "--resource-pattern-type literal.");
 }
 
 static int list_acls(struct kc *k, const struct cli *c)
@@ -395,7 +396,7 @@ static void report_unmatched(const struct acl *filter)
 	struct str principal = filter->principal.len >= 0 ? filter->principal : STR("any principal");
 	struct str host = filter->host.len >= 0 ? filter->host : STR("any host");
 
-	printable_line(stderr, "moldau: no ACL matches %s %.*s for %.*s from %.*s, so none was removed there",
+	printable_line(stderr, "moldau: no ACL matches %s %.*s for %.*s from %.*s, so none was removed for that filter",
 		       filter->name.len >= 0 ? acl_resource_name(filter->resource) : "any", name.len, name.p,
 		       principal.len, principal.p, host.len, host.p);
 }

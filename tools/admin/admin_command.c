@@ -24,7 +24,7 @@ int admin_command_call(struct kc *k, int32_t node, int16_t key, const void *requ
 	int version = kc_version(k, key, api->max);
 
 	if (version < api->min) {
-		cli_error(what, "the broker does not serve this request", NULL);
+		cli_error(what, "the broker does not support this request", NULL);
 		return CLI_FAILED;
 	}
 	bool is_query = strncmp(api->name, "Describe", strlen("Describe")) == 0;

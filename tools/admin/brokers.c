@@ -7,6 +7,7 @@
 #include "controller/loss.h"
 #include "tools/backup/lost_ends.h"
 #include "tools/command.h"
+#include "tools/suggest.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 #include "wire/offset_gaps.h"
@@ -245,9 +246,10 @@ static int accept_loss(struct command *x)
 	char time[BACKUP_TIME_BYTES];
 
 	if (point_ms > 0 && !cli_json(x->cli))
-		printf("The last restore point before the loss has records that later ones lack. "
-		       "`moldau topics restore TOPIC --at %s --as NEW` brings them back.\n",
-		       backup_time(point_ms, time));
+		suggest_line(stdout,
+			     "The last restore point before the loss contains records that are missing from later restore "
+			     "points. `moldau topics restore TOPIC --at %s --as NEW` brings them back.",
+			     backup_time(point_ms, time));
 	int status = bring_groups_online(x, &loss, given_up);
 
 	/* The other partitions come back even if those of the groups have not. */

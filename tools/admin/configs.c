@@ -8,6 +8,7 @@
 #include "read_back.h"
 #include "record_settings.h"
 #include "tools/command.h"
+#include "tools/suggest.h"
 
 /* options: moldau-configs.1 */
 static const struct cli_option options[] = {
@@ -165,9 +166,9 @@ static int report_refusal(int16_t code, struct str message)
 	/* The broker uses Kafka's words, which do not say what to do instead. */
 	if (str_skip_prefix(&message, "Cannot update these configs dynamically: [") && message.len > 0 &&
 	    message.p[message.len - 1] == ']')
-		fputs("  Brokers read that setting when they start. Change it with \"moldau clusters configure\", with "
-		      "\"moldau hosts update --set\", or in the broker's file.\n",
-		      stderr);
+		suggest_line(stderr,
+			     "  Brokers read that setting when they start. Change it with `moldau clusters configure`, "
+			     "with `moldau hosts update --set`, or in the broker's file.");
 	return status;
 }
 
@@ -183,7 +184,7 @@ static int alter_settings(struct kc *k, const struct cli *c, int8_t operation)
 		changes[i - 1].name = str_next_field(&changes[i - 1].value, '=');
 		if ((changes[i - 1].value.len >= 0) != (operation == OPERATION_SET))
 			return admin_command_usage(operation == OPERATION_SET ? "set takes NAME=VALUE" :
-						   "reset takes names",
+						   "reset takes setting names, without values",
 						   c->args[i]);
 	}
 	int status = find_resource(k, c, &resource);
@@ -218,7 +219,7 @@ static bool check_own_values(struct kc *k, const struct cli *c, int32_t broker, 
 	if (!settings && is_running)
 		settings = read_back_settings(k, broker);
 	if (!settings)
-		printable_line(stderr, "moldau: warning: cannot read whether broker %d has its own values", broker);
+		printable_line(stderr, "moldau: warning: cannot check whether broker %d has its own values", broker);
 	struct running_settings running = read_back_view(settings, broker);
 	bool follows = true;
 
@@ -282,7 +283,7 @@ static int check_defaults_apply(struct kc *k, const struct cli *c)
 
 	kc_limit_wait(k, READ_BACK_MS);
 	if (kc_list_brokers(k, &brokers, &brokers_n) != OK) {
-		printable_line(stderr, "moldau: warning: cannot read whether brokers have their own values");
+		printable_line(stderr, "moldau: warning: cannot check whether brokers have their own values");
 		return CLI_OK;
 	}
 	for (int32_t i = 0; i < brokers_n; i++)

@@ -197,8 +197,8 @@ void groups_print_finding(const char *prefix, const json_t *finding)
 {
 	const char *id = text_of(finding, "transactional_id");
 
-	printable_line(stdout, "%s%s%s%s%s", prefix, text_of(finding, "message"), id ? " Its transactional id is " : "",
-		       id ? id : "", id ? "." : "");
+	suggest_line(stdout, "%s%s%s%s%s", prefix, text_of(finding, "message"), id ? " Its transactional id is " : "",
+		     id ? id : "", id ? "." : "");
 }
 
 void groups_print_findings(const json_t *group)
@@ -213,7 +213,7 @@ void groups_print_findings(const json_t *group)
 		snprintf(prefix, strlen(name) + 3, "%s: ", name);
 		groups_print_finding(prefix, finding);
 		mem_free(prefix);
-		printable_line(stdout, "  %s", text_of(finding, "advice"));
+		suggest_line(stdout, "  %s", text_of(finding, "advice"));
 		if (json_is_integer(json_object_get(finding, "record_offset")) && text_of(finding, "topic"))
 			print_steps(name, finding);
 		groups_print_limit(name, finding);
@@ -227,7 +227,8 @@ void groups_print_rebalances(const json_t *group)
 
 	if (!json_is_array(rebalances)) {
 		putchar('\n');
-		printable_line(stdout, "Findings and rebalances of %s are not known: its coordinator did not tell.",
+		printable_line(stdout, "Findings and rebalances of %s are not known: its coordinator did not report "
+				       "them.",
 			       text_of(group, "group"));
 	}
 	if (json_array_size(rebalances) == 0)

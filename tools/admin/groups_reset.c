@@ -25,7 +25,7 @@ static bool read_way(const struct cli *c, struct offset_reset *ret)
 			given++;
 		}
 	if (given != 1) {
-		cli_error("reset wants to know where to, once", NULL,
+		cli_error("reset needs exactly one target position", NULL,
 			  "Give --to-earliest, --to-latest, --to-offset N, --to-datetime TIME or --shift-by N.");
 		return false;
 	}
@@ -211,7 +211,7 @@ int groups_reset(struct kc *k, const struct cli *c)
 		status = groups_choose_partitions(k, c, &v, &n);
 	groups_leaders(k, v, n);
 	if (status == CLI_OK && n == 0) {
-		cli_error("the group has committed no offsets", route.key, "Name the topics: --topic TOPIC");
+		cli_error("the group has committed no offsets", route.key, "Name the topics with --topic TOPIC.");
 		status = CLI_FAILED;
 	}
 	for (uint32_t i = 0; i < n && status == CLI_OK; i++) {

@@ -42,7 +42,7 @@ int groups_export(struct kc *k, const struct cli *c)
 			printable_line(stdout, "%s,%d,%lld", v[i].topic, v[i].partition, (long long)v[i].offset);
 	}
 	if (status == CLI_OK && json_array_size(rows) == 0) {
-		cli_error("the group has committed no offsets", c->args[1], "\"moldau groups list\" shows the groups.");
+		cli_error("the group has committed no offsets", c->args[1], "`moldau groups list` shows the groups.");
 		status = CLI_FAILED;
 	}
 	if (status == CLI_OK && cli_json(c))
@@ -57,11 +57,11 @@ static const char *add_offset(struct progress **v, uint32_t *n, struct str topic
 {
 	if (topic.len <= 0 || topic.len >= (int32_t)sizeof(*v)->topic || partition < 0 || partition > INT32_MAX ||
 	    offset < 0)
-		return "it must have a topic, a partition and an offset, the last two from 0";
+		return "it must have a topic, a partition and an offset, and the numbers must not be negative";
 	struct progress *progress = groups_progress(v, n, topic, (int32_t)partition);
 
 	if (progress->offset >= 0 && progress->offset != offset)
-		return "it gives a partition a second offset";
+		return "it repeats a partition with another offset";
 	progress->offset = offset;
 	return NULL;
 }

@@ -12,6 +12,7 @@
 #include "record_settings.h"
 #include "tools/backup/session.h"
 #include "tools/command.h"
+#include "tools/suggest.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 #include "wire/mirror_gen.h"
@@ -264,10 +265,10 @@ static void print_problem(const listed_problem *p, const json_t *findings)
 
 	if (p->since_ms >= 0 && gmtime_r(&seconds, &utc))
 		strftime(since, sizeof since, ", since %Y-%m-%d %H:%M:%S UTC", &utc);
-	printable_line(stdout, "- %s%.*s", problem_is_error(p) ? "" : "warning: ", p->message.len, p->message.p);
+	suggest_line(stdout, "- %s%.*s", problem_is_error(p) ? "" : "warning: ", p->message.len, p->message.p);
 	for (size_t i = 0; i < json_array_size(findings); i++)
 		groups_print_finding("  ", json_array_get(findings, i));
-	printable_line(stdout, "  %.*s (%.*s%s)", p->advice.len, p->advice.p, p->code.len, p->code.p, since);
+	suggest_line(stdout, "  %.*s (%.*s%s)", p->advice.len, p->advice.p, p->code.len, p->code.p, since);
 	for (size_t i = 0; i < json_array_size(findings); i++)
 		if (groups_print_limit(p->name.p, json_array_get(findings, i)))
 			break;
@@ -326,7 +327,7 @@ static json_t *partitions_to_json(const struct survey *s, const struct report *r
 static void print_partitions(const struct survey *s, const struct report *r)
 {
 	if (are_partitions_unknown(s))
-		printf("partitions  unknown: you may describe no topic\n");
+		printf("partitions  unknown: you lack permission to describe any topic\n");
 	else
 		printf("partitions  %u, %u offline, %u under-replicated%s\n", s->partitions_n, r->partitions.offline,
 		       r->partitions.under_replicated, s->is_partial ? ", of the topics that you may describe" : "");
@@ -337,10 +338,13 @@ static void offer_backup(const struct report *r)
 {
 	char time[BACKUP_TIME_BYTES];
 
-	if (r->point_ms > 0)
-		printf("\nThe cluster has a backup. If an offline partition cannot return, "
-		       "`moldau topics restore TOPIC --at %s` rolls its topic back to the newest restore point.\n",
-		       backup_time(r->point_ms, time));
+	if (r->point_ms <= 0)
+		return;
+	putchar('\n');
+	suggest_line(stdout,
+		     "The cluster has a backup. If an offline partition cannot return, "
+		     "`moldau topics restore TOPIC --at %s` rolls its topic back to the newest restore point.",
+		     backup_time(r->point_ms, time));
 }
 
 static void print_report(const struct cli *c, const struct survey *s, const struct report *r)

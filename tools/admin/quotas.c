@@ -37,7 +37,9 @@ static int32_t read_entity(const struct cli *c, entity_part *ret)
 
 		cli_require_single(c, quota_entity_name(type));
 		if (name && cli_has(c, defaults[type]))
-			exit(admin_command_usage("give a name or the defaults, not both", quota_entity_name(type)));
+			exit(admin_command_usage("give either a name or its -defaults option, not "
+						 "both",
+						 quota_entity_name(type)));
 		if (name || cli_has(c, defaults[type]))
 			ret[n++] = (entity_part){ .entity_type = str_of(quota_entity_name(type)),
 						  .entity_name = str_of(name) };
@@ -106,7 +108,9 @@ static int alter_quotas(struct kc *k, const struct cli *c, struct alter_client_q
 	struct alter_client_quotas_response r;
 
 	if (entry.entity_n == 0)
-		return admin_command_usage("name whose quota it is: --user, --client-id, --ip or their defaults", NULL);
+		return admin_command_usage("specify the quota's entity: --user, --client-id, --ip or their "
+					   "defaults",
+					   NULL);
 	const char *reason = entry_check_request(KAFKA_ALTER_CLIENT_QUOTAS, &q);
 
 	if (reason)
@@ -127,7 +131,7 @@ static int set_quotas(struct kc *k, const struct cli *c)
 
 		ops[i - 1].key = str_next_field(&value, '=');
 		if (!conf_parse_double(value, &ops[i - 1].value))
-			return admin_command_usage("a quota is given as NAME=NUMBER", c->args[i]);
+			return admin_command_usage("a quota must be given as NAME=NUMBER", c->args[i]);
 	}
 	return alter_quotas(k, c, ops, c->n_args - 1);
 }
@@ -149,8 +153,8 @@ static int remove_quotas(struct kc *k, const struct cli *c)
 	}
 	if (c->n_args > 1 && n != c->n_args - 1)
 		return admin_command_usage("unknown or repeated quota",
-					   "There are producer_byte_rate, consumer_byte_rate, "
-					   "request_percentage and connection_creation_rate.");
+					   "The quotas are producer_byte_rate, consumer_byte_rate, request_percentage "
+					   "and connection_creation_rate.");
 	return alter_quotas(k, c, ops, n);
 }
 

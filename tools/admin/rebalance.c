@@ -18,7 +18,8 @@ static const struct cli_option options[] = {
 static int run_rebalance_command(const struct cli *c)
 {
 	if (c->n_args > 0) {
-		cli_error("moldau rebalance takes no arguments", NULL, "To empty a broker: moldau brokers drain ID");
+		cli_error("moldau rebalance takes no arguments", NULL,
+			  "To move all replicas off a broker, run `moldau brokers drain ID`.");
 		return CLI_USAGE;
 	}
 	struct rebalance_options how = { .balance = true, .dry_run = cli_has(c, "dry-run") };

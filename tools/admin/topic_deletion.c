@@ -67,11 +67,11 @@ static bool warn_of_lost_state(struct kc *k, const char *topic)
 								  reset_search, &search });
 
 	if (search.group[0])
-		printable_line(stderr, "By its name, %s has the state of the Streams application %s, which is running. "
-				       "Without the topic, its results go wrong.",
+		printable_line(stderr, "Judging by its name, %s stores the state of the Streams application %s, which "
+				       "is running. Without the topic, the application will produce wrong results.",
 			       topic, search.group);
 	else if (status != CLI_OK)
-		printable_line(stderr, "%s may have the state of a Streams application that is running.", topic);
+		printable_line(stderr, "%s may store the state of a Streams application that is running.", topic);
 	return search.group[0] || status != CLI_OK;
 }
 
@@ -86,7 +86,7 @@ static bool confirm_deletion(struct kc *k, const struct cli *c)
 		has_warned |= warn_of_lost_state(k, c->args[i]);
 	if (!has_warned || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
 		return true;
-	if (cli_confirm("Delete all the same?"))
+	if (cli_confirm("Delete anyway?"))
 		return true;
 	cli_error("nothing was deleted", NULL, "To reset the application, see docs/applications/streams-groups.md.");
 	return false;

@@ -158,8 +158,8 @@ static int check_factor(struct move *move)
 
 	if (status != CLI_OK || move->target.n == move->replicas.n - removing.n)
 		return status;
-	snprintf(detail, sizeof detail, "it has %d, and --to names %d", move->replicas.n - removing.n, move->target.n);
-	cli_error("the partition would get another number of replicas", detail,
+	snprintf(detail, sizeof detail, "it has %d, but --to lists %d", move->replicas.n - removing.n, move->target.n);
+	cli_error("this move changes the partition's replication factor", detail,
 		  "If you want that, give the new number with --replication-factor.");
 	return CLI_FAILED;
 }
@@ -288,8 +288,8 @@ static int await_placement(struct move *move, bool with_leader)
 		if (status != CLI_OK || (has_target(move) && (!with_leader || move->leader == move->target.v[0])))
 			return status;
 	} while (kc_again(move->k, OK, KAFKA_LEADER_NOT_AVAILABLE));
-	cli_error("the partition is not where it was sent", move->name,
-		  "The move was cancelled or replaced, or a broker failed. See \"moldau topics describe\".");
+	cli_error("the partition is not on the requested brokers", move->name,
+		  "The move was cancelled or replaced, or a broker failed. See `moldau topics describe`.");
 	return CLI_FAILED;
 }
 

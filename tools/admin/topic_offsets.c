@@ -181,7 +181,8 @@ int topic_offsets_delete_records(struct kc *k, const struct cli *c)
 	struct metadata_response metadata;
 
 	if (cli_has(c, "to-offset") + cli_has(c, "to-datetime") + cli_has(c, "all") != 1)
-		return admin_command_usage("delete-records wants one of --to-offset N, --to-datetime TIME and --all",
+		return admin_command_usage("delete-records needs exactly one of --to-offset N, --to-datetime TIME and "
+					   "--all",
 					   NULL);
 	if (!topic_selection_parse(c->args[1], NULL, &selection))
 		return CLI_USAGE;

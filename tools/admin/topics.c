@@ -15,6 +15,7 @@
 #include "tools/backup/restore.h"
 #include "tools/command.h"
 #include "tools/kclient.h"
+#include "tools/suggest.h"
 #include "tools/topic_list.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
@@ -452,7 +453,7 @@ static int read_settings(const struct cli *c, struct setting *v, int most)
 		const char *eq = strchr(kv, '=');
 
 		if (!eq) {
-			cli_error("--config wants NAME=VALUE", kv, NULL);
+			cli_error("--config must be NAME=VALUE", kv, NULL);
 			return -1;
 		}
 		v[n] = (struct setting){ { kv, (int32_t)(eq - kv) }, str_of(eq + 1) };
@@ -468,8 +469,8 @@ static void warn_of_other_count(struct kc *k, const char *topic, int32_t wanted)
 	if (wanted < 0 || kc_metadata(k, topic, &m) != OK || m.topics_n != 1 || m.topics->error_code != 0)
 		return;
 	if (m.topics->partitions_n != wanted)
-		printable_line(stderr, "moldau: warning: %s has %d partitions, not %d; see \"moldau apply\"",
-			       topic, m.topics->partitions_n, wanted);
+		suggest_line(stderr, "moldau: warning: %s has %d partitions, not %d; see `moldau apply`",
+			     topic, m.topics->partitions_n, wanted);
 }
 
 static int create(struct kc *k, const struct cli *c)
@@ -503,7 +504,7 @@ static int create(struct kc *k, const struct cli *c)
 
 		snprintf(name, sizeof name, "%.*s", (int)r.topics[i].name.len, r.topics[i].name.p);
 		if (r.topics[i].error_code == 36 && cli_has(c, "if-not-exists"))
-			printf(cli_json(c) ? "{\"exists\":\"%s\"}\n" : "%s is there already\n", name);
+			printf(cli_json(c) ? "{\"exists\":\"%s\"}\n" : "%s already exists\n", name);
 		else if (r.topics[i].error_code != 0)
 			status = kc_refused(name, r.topics[i].error_code, r.topics[i].error_message);
 		else if (r.topics[i].num_partitions < 0)	/* it is hidden from a client without DescribeConfigs */
@@ -532,7 +533,7 @@ static int check_resets(struct kc *k, const struct cli *c)
 		for (int32_t s = 0; s < r->configs_n; s++)
 			known |= str_is(r->configs[s].name, name);
 		if (!known)
-			status = kc_refused(name, KAFKA_INVALID_CONFIG, STR("there is no such setting of a topic"));
+			status = kc_refused(name, KAFKA_INVALID_CONFIG, STR("there is no such topic setting"));
 	}
 	return status;
 }
@@ -550,7 +551,7 @@ static int alter(struct kc *k, const struct cli *c)
 	for (int i = 0; n >= 0 && n < SETTINGS_MAX && (name = cli_values(c, "reset", i)) != NULL; i++)
 		settings[n++] = (struct setting){ str_of(name), STR_NULL };
 	if (n == 0)
-		cli_error("alter wants --config NAME=VALUE or --reset NAME", NULL, NULL);
+		cli_error("alter needs --config NAME=VALUE or --reset NAME", NULL, NULL);
 	if (n <= 0)
 		return CLI_USAGE;
 	if (cli_has(c, "reset"))
@@ -588,7 +589,7 @@ static int add_partitions(struct kc *k, const struct cli *c)
 	struct create_partitions_request_create_partitions_topic t;
 
 	if (!cli_has(c, "partitions")) {
-		cli_error("add-partitions wants --partitions N, the new total", NULL, NULL);
+		cli_error("add-partitions needs --partitions N, the new total", NULL, NULL);
 		return CLI_USAGE;
 	}
 	memset(&t, 0, sizeof t);
@@ -601,7 +602,7 @@ static int add_partitions(struct kc *k, const struct cli *c)
 	if (r.results_n != 1 || r.results[0].error_code != 0)
 		return kc_refused(c->args[1], r.results_n == 1 ? r.results[0].error_code : (int16_t)-1,
 				  r.results_n == 1 ? r.results[0].error_message : STR_NULL);
-	printf(cli_json(c) ? "{\"topic\":\"%s\",\"partitions\":%d}\n" : "%s has now %d partitions\n",
+	printf(cli_json(c) ? "{\"topic\":\"%s\",\"partitions\":%d}\n" : "%s now has %d partitions\n",
 	       c->args[1], t.count);
 	return CLI_OK;
 }

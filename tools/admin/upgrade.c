@@ -6,6 +6,7 @@
 #include "config.h"
 #include "meta/level.h"
 #include "tools/command.h"
+#include "tools/suggest.h"
 #include "wire/kafka_error.h"
 #include "wire/mirror_gen.h"
 
@@ -68,8 +69,9 @@ static int request_status(struct kc *k, const char *what, struct describe_upgrad
 		return status;
 	if (has_outdated_node(r)) {
 		r->newest_level = META_LEVEL_NEWEST;
-		r->blocker = STR("A node runs a release older than " META_LEVEL_FLOOR_RELEASE ", and this release "
-				 "cannot run beside it. Stop all nodes, install this release on each, and start them.");
+		r->blocker = STR("A node runs a release older than " META_LEVEL_FLOOR_RELEASE
+				 ", and this release cannot run in the same cluster. Stop all nodes, install this "
+				 "release on each, and start them.");
 		return CLI_OK;
 	}
 	/* The previous upgrade has to be finalized first, and brokers of this release wait for that. */
@@ -97,7 +99,7 @@ static int show_status(struct kc *k, const struct cli *c)
 	bool has_begun = find_highest_level(&r) >= META_LEVEL_NEWEST;
 
 	if (!has_begun)
-		fputs("warning: all running nodes have an earlier release than this command\n", stderr);
+		fputs("warning: all running nodes run an earlier release than this command\n", stderr);
 	bool finalized = r.level >= r.newest_level;
 
 	if (cli_json(c)) {
@@ -113,12 +115,15 @@ static int show_status(struct kc *k, const struct cli *c)
 	else if (finalized)
 		puts("The upgrade is finalized.");
 	else if (r.blocker.len >= 0)
-		printf("The upgrade cannot be finalized yet. %.*s\n", (int)r.blocker.len, r.blocker.p);
+		suggest_line(stdout, "The upgrade cannot be finalized yet. %.*s", (int)r.blocker.len, r.blocker.p);
 	else if (r.newest_level < META_LEVEL_NEWEST)
-		puts("The upgrade to " META_LEVEL_FLOOR_RELEASE " is not finalized, and newer brokers wait until it "
-		     "is. Run `moldau upgrade finalize`.");
+		suggest_line(stdout,
+			     "The upgrade to " META_LEVEL_FLOOR_RELEASE " is not finalized, and newer brokers wait "
+			     "until it is. Run `moldau upgrade finalize`.");
 	else
-		puts("All nodes are upgraded. Run `moldau upgrade finalize`; after that the cluster cannot go back.");
+		suggest_line(stdout,
+			     "All nodes are upgraded. Run `moldau upgrade finalize`; after that the cluster cannot be "
+			     "downgraded.");
 	return CLI_OK;
 }
 
@@ -163,7 +168,7 @@ static int run_upgrade_command(const struct cli *c)
 	if (!k)
 		return CLI_UNREACHABLE;
 	if (kc_version(k, KAFKA_FINALIZE_UPGRADE, 0) < 0)
-		cli_error("this broker has no feature levels of Moldau",
+		cli_error("this broker does not report Moldau's feature levels",
 			  "It is Apache Kafka, another product, or a release that is too old for a rolling upgrade.",
 			  NULL);
 	else

@@ -199,7 +199,9 @@ static int make_changes(struct run *run, struct execution *x)
 
 	if (status != CLI_OK || run->plan.errors.n > 0) {
 		diagnose(&run->plan.errors, (struct place){ 0 },
-			 "stopped after at least %d of %d changes; running the command again makes the rest", x->done,
+			 "stopped after at least %d of %d changes; the next run will apply the remaining "
+			 "changes",
+			 x->done,
 			 run->plan.changes_n);
 		return status;
 	}
@@ -284,7 +286,7 @@ static int run_apply_command(const struct cli *c)
 	struct arena arena;
 
 	if (c->n_args == 0)
-		return admin_command_usage("name a YAML file, or a directory of them", "\"moldau export\" writes one.");
+		return admin_command_usage("name a YAML file, or a directory of them", "`moldau export` writes one.");
 	if (cli_has(c, "exit-code") && !cli_has(c, "dry-run"))
 		return admin_command_usage("--exit-code needs --dry-run", NULL);
 	const struct spec_files files = { c->args, c->n_args, apply_read_sections(c), !cli_has(c, "dry-run") };

@@ -332,7 +332,7 @@ static int delete_user(struct execution *x, struct batch b)
 static int take_registry_result(struct execution *x, const struct change *change, bool is_done, const char *why)
 {
 	if (!is_done)
-		diagnose(&x->plan->errors, change->place, "the registry has not changed %s: %s", change->name.p, why);
+		diagnose(&x->plan->errors, change->place, "the registry did not change %s: %s", change->name.p, why);
 	return !is_done && registry_was_unreachable(x->registry) ? CLI_UNREACHABLE : CLI_OK;
 }
 
@@ -495,7 +495,8 @@ int execute_validate(struct execution *x)
 
 	if (x->lacks_permission)
 		diagnose(&x->plan->warnings, (struct place){ 0 },
-			 "this user may not make all of these changes, so the brokers have not checked them all");
+			 "this user lacks permission for some of these changes, so the brokers have not checked them "
+			 "all");
 	return status;
 }
 

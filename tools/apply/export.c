@@ -10,6 +10,7 @@
 #include "tools/apply/plan.h"
 #include "tools/command.h"
 #include "tools/records/registry_client.h"
+#include "tools/suggest.h"
 #include "wire/kafka_error.h"
 
 /* options: moldau-export.1 */
@@ -85,8 +86,8 @@ static void warn_of_hidden_topics(struct kc *k)
 	if (kc_metadata(k, UNUSED_TOPIC, &response) != OK || response.topics_n != 1)
 		return;
 	if (response.topics->error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED)
-		cli_error("the file has only the topics that this user may describe", NULL,
-			  "For all topics, it needs Describe and DescribeConfigs on the topic '*'.");
+		cli_error("the file lists only the topics that this user may describe", NULL,
+			  "To export all topics, the user needs Describe and DescribeConfigs on the topic '*'.");
 }
 
 /* ---- users ---- */
@@ -187,9 +188,9 @@ static void add_acls(struct export *x)
 		operations = 0;
 	}
 	if (foreign > 0)
-		printable_line(stderr, "moldau: left out %d ACLs whose principals do not begin with User:; "
-				       "\"moldau acls list\" shows them",
-			       foreign);
+		suggest_line(stderr, "moldau: left out %d ACLs whose principals do not begin with User:; `moldau "
+				     "acls list` shows them",
+			     foreign);
 }
 
 static void add_quota(struct export *x, const struct auth_quota *quota)
@@ -242,7 +243,9 @@ static void add_access(struct export *x)
 	for (int32_t i = 0; i < x->live.quotas_n; i++)
 		add_quota(x, &x->live.quotas[i]);
 	if (x->live.has_other_quotas)
-		cli_error("left out quotas that the format lacks, such as controller_mutation_rate", NULL, NULL);
+		cli_error("left out quotas that the file format does not support, such as "
+			  "controller_mutation_rate",
+			  NULL, NULL);
 }
 
 /* ---- subjects ---- */
@@ -327,7 +330,7 @@ static int collect(struct export *x, struct kc *k, unsigned sections)
 	/* Without that name, applying the file would remove what has it. */
 	if (x->unwritable.len >= 0) {
 		cli_error("a name or a value is not text, so no file can declare it", x->unwritable.p,
-			  "Remove what has it, or leave its section out with --only.");
+			  "Remove the resource with that name or value, or leave its section out with --only.");
 		return CLI_FAILED;
 	}
 	return sections & SPEC_SUBJECTS ? add_subjects(x, k) : CLI_OK;

@@ -71,7 +71,7 @@ static void plan_schema(struct plan *plan, const struct spec_subject *subject, c
 	/* A registry gives a schema that it knows no new version, so nothing here can make it the latest again. */
 	if (live->schema == LIVE_SCHEMA_EARLIER) {
 		diagnose(&plan->warnings, change.place,
-			 "this schema is version %d of %s, whose latest version stays %d", live->found_version, name,
+			 "this schema is version %d of %s, whose latest version remains %d", live->found_version, name,
 			 live->latest_version);
 		return;
 	}

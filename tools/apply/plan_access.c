@@ -119,7 +119,7 @@ static void plan_acls(struct plan *plan)
 	if (live->acls_max > 0 && added > 0 && live->acls_n + added > live->acls_max)
 		diagnose(&plan->errors, (struct place){ 0 },
 			 "the cluster has %d ACLs, and %d more would exceed its limit of %d; use prefixes, or remove "
-			 "ACLs in a run of their own first",
+			 "ACLs in a separate run first",
 			 live->acls_n, added, live->acls_max);
 	if (plan->changes_n > changes_before)
 		plan_find_access_hazards(plan, after, after_n);
@@ -152,7 +152,7 @@ static void plan_user_deletion(struct plan *plan, const struct spec_user *user, 
 	/* The broker would close the connection at once, and leave the user's ACLs behind. */
 	if (is_callers_login(plan, user)) {
 		diagnose(&plan->errors, change.place,
-			 "this command is logged in as %s; delete that user as another one", change.name.p);
+			 "this command is logged in as %s; log in as another user to delete it", change.name.p);
 		return;
 	}
 	change.mechanisms = live->mechanisms;

@@ -2,6 +2,7 @@
 #include "tools/apply/plan_print.h"
 
 #include "tools/printable.h"
+#include "tools/suggest.h"
 
 #define ERRORS_SHOWN 50
 
@@ -160,7 +161,7 @@ void plan_print_errors(const struct diagnostics *errors)
 	const struct diagnostics list = tidy(errors);
 
 	for (int32_t i = 0; i < list.n && i < ERRORS_SHOWN; i++)
-		printable_line(stderr, "moldau: %s%s", describe_place(list.arena, list.v[i].place), list.v[i].text);
+		suggest_line(stderr, "moldau: %s%s", describe_place(list.arena, list.v[i].place), list.v[i].text);
 	if (list.n > ERRORS_SHOWN)
 		printable_line(stderr, "moldau: and %d more errors", list.n - ERRORS_SHOWN);
 }

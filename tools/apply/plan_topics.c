@@ -163,7 +163,7 @@ static const char *describe_loss(const struct pair *p, struct str name, struct s
 	if (str_is(name, "remote.storage.enable") && is_turned_off(before, after))
 		return "the records that are only in tiered storage are deleted";
 	if (str_is(name, "backup.enable") && is_turned_off(before, after))
-		return "the backup no longer has the topic's records";
+		return "the backup no longer includes the topic's records";
 	if (str_is(name, "unclean.leader.election.enable") && is_turned_on(before, after))
 		return "a partition without an in-sync replica gets a leader that lacks committed records";
 	return NULL;
@@ -293,7 +293,8 @@ static void plan_partitions(const struct pair *p)
 		return;
 	if (p->topic->partitions < p->live->partitions) {
 		diagnose(&p->plan->errors, change.place,
-			 "%s has %d partitions, and a topic cannot lose any; declare %d, or move to a new topic",
+			 "%s has %d partitions, and the partition count cannot be reduced; declare %d, or move to a "
+			 "new topic",
 			 change.name.p, p->live->partitions, p->live->partitions);
 		return;
 	}
@@ -313,8 +314,8 @@ static void check_replication_factor(const struct pair *p)
 	if (wanted == 0 || (p->live->replicas_min == wanted && p->live->replicas_max == wanted))
 		return;
 	diagnose(&p->plan->errors, p->topic->entry.place,
-		 "%s has the replication factor %d, not %d, and apply moves no replicas; change it with "
-		 "\"moldau topics move\" first",
+		 "%s has the replication factor %d, not %d, and apply moves no replicas; change it with `moldau topics "
+		 "move` first",
 		 p->topic->entry.name.p,
 		 p->live->replicas_min != wanted ? p->live->replicas_min : p->live->replicas_max, wanted);
 }

@@ -63,7 +63,7 @@ static void read_topic(struct reader *r, const struct tree_item *item)
 	if (has_misplaced_setting(r, item) || !field_has_only(r, item, "a topic", keys))
 		return;
 	if (!topic_name_ok(item->key))
-		reader_fail(r, item->line, "\"%.300s\" is no topic name, which has up to 249 letters, digits, dots, "
+		reader_fail(r, item->line, "\"%.300s\" is not a valid topic name; use up to 249 letters, digits, dots, "
 					   "underscores and dashes",
 			    item->key.p);
 	if (topic_is_internal(item->key))
@@ -121,7 +121,7 @@ static void read_subject(struct reader *r, const struct tree_item *item)
 	if (item->key.len == 0)
 		reader_fail(r, item->line, "a subject needs a name");
 	if (subject.file && subject.schema)
-		reader_fail(r, item->line, "a subject has its schema in \"file\" or in \"schema\", not in both");
+		reader_fail(r, item->line, "a subject must have its schema in \"file\" or in \"schema\", not in both");
 	if (subject.schema && !field_find(item, "type"))
 		reader_fail(r, item->line,
 			    "\"schema\" is the schema's text, and needs a type; a path belongs in \"file\"");

@@ -46,7 +46,7 @@ static void add_acl(struct reader *r, struct acl acl, int32_t line)
 		return;
 	pool_push(r->arena, r->spec->acls, r->spec->acls_n, (struct spec_acl){ acl, { r->file, line } });
 	if (is_full(r))
-		reader_fail(r, line, "these are more than %d ACLs; use prefixes", SPEC_ACLS_MAX);
+		reader_fail(r, line, "this expands to more than %d ACLs; use prefixes", SPEC_ACLS_MAX);
 }
 
 static void read_preset(struct reader *r, const struct tree_item *user, const struct acl_preset *preset,
@@ -174,9 +174,10 @@ static double read_limit(struct reader *r, const struct tree_item *field, enum q
 	if (!conf_parse_double(text, &limit) || !(limit > 0 && limit < LIMIT_MAX))
 		reader_fail(r, field->line, "%s must be a number above 0, without a unit", field->key.p);
 	else if (key != QUOTA_REQUEST_PERCENT && limit > (double)(uint64_t)limit)
-		reader_fail(r, field->line, "%s must be a whole number", field->key.p);
+		reader_fail(r, field->line, "%s must be an integer", field->key.p);
 	else if (is_for_ip != (key == QUOTA_CONNECTIONS))
-		reader_fail(r, field->line, "connection_creation_rate is for an ip, and the other quotas are not");
+		reader_fail(r, field->line, "connection_creation_rate can be set only for an ip, and an ip can have no "
+					    "other quota");
 	return limit;
 }
 
@@ -221,7 +222,7 @@ void spec_read_quota(struct reader *r, const struct tree_item *item)
 	if (parts > 1 && quota.entity[QUOTA_IP].present)
 		reader_fail(r, item->line, "a quota for an ip cannot also name a user or a client-id");
 	if (field_flag(r, field_find(item, "absent")) && item->value->items_n > parts + 1)
-		reader_fail(r, item->line, "this quota is absent, so it can have no limits");
+		reader_fail(r, item->line, "this quota is declared absent, so it can have no limits");
 	add_quota(r, item, quota);
 }
 

@@ -121,7 +121,7 @@ int32_t field_count(struct reader *r, const struct tree_item *field, int32_t max
 		return 0;
 	if (conf_parse_int(text, &count) && count >= 1 && count <= max)
 		return (int32_t)count;
-	reader_fail(r, field->line, "%s must be a whole number from 1 to %d", field->key.p, max);
+	reader_fail(r, field->line, "%s must be an integer from 1 to %d", field->key.p, max);
 	return 0;
 }
 
@@ -166,6 +166,6 @@ struct spec_entry field_entry(struct reader *r, const struct tree_item *item)
 					  field_flag(r, field_find(item, "absent")) };
 
 	if (entry.is_absent && item->value->items_n > 1)
-		reader_fail(r, item->line, "\"%.300s\" is absent, so it can have no other keys", item->key.p);
+		reader_fail(r, item->line, "\"%.300s\" is declared absent, so it can have no other keys", item->key.p);
 	return entry;
 }

@@ -34,7 +34,7 @@ static void load_file(struct spec *spec, const char *path)
 
 	if (text.len < 0) {
 		diagnose(&spec->errors, (struct place){ path, 0 }, "%s",
-			 errno == EFBIG ? "a file has 16 MiB at most; split it into several" : strerror(errno));
+			 errno == EFBIG ? "a file can be at most 16 MiB; split it into several" : strerror(errno));
 		return;
 	}
 	const struct tree *documents = yaml_tree_parse(text, path, &spec->errors);

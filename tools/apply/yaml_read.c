@@ -76,7 +76,8 @@ static const char *complete_mapping(struct builder *b, struct tree *mapping)
 		merges += mapping->items[i].is_merge;
 		if (merges > 1) {
 			b->line = mapping->items[i].line;
-			return "a mapping has one << at most; write <<: [*a, *b], where a key of *a hides that of *b";
+			return "a mapping can have only one <<; write <<: [*a, *b], where a key of *a overrides the "
+			       "same key of *b";
 		}
 		if (mapping->items[i].is_merge)
 			problem = add_merged(b, &mapping->items[i], &v, &n);
@@ -247,7 +248,7 @@ static const char *explain_failure(struct builder *b, const yaml_parser_t *parse
 	if (find_first_character(text, b->line) == '\t')
 		return "this line is indented with a tab, and YAML allows only spaces";
 	if (find_first_character(text, b->line) == '`')
-		return "this line is a fence of Markdown; remove it";
+		return "this line is a Markdown code fence; remove it";
 	if (parser->context && strstr(parser->context, "alias"))
 		return QUOTE_STAR;
 	const char *space = memmem(text.p, (size_t)text.len, NO_BREAK_SPACE, strlen(NO_BREAK_SPACE));

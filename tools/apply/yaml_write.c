@@ -129,7 +129,7 @@ const char *yaml_tree_write(struct json_t *value, FILE *to)
 	yaml_emitter_set_width(&emitter, -1);
 	yaml_emitter_set_unicode(&emitter, is_printable(value));
 	if (!emit_document(&emitter, value))
-		problem = emitter.problem ? emitter.problem : "a text is not UTF-8";
+		problem = emitter.problem ? emitter.problem : "a string is not UTF-8";
 	yaml_emitter_delete(&emitter);
 	return problem;
 }

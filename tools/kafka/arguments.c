@@ -246,7 +246,7 @@ void arguments_read_properties(const struct cli *c, const char *file_option, con
 	char why[CONF_ERR_BYTES];
 
 	if (path && file_read_properties(list, path, why, sizeof why) != OK)
-		arguments_refuse(c, "the file of --%s cannot be used: %s", file_option, why);
+		arguments_refuse(c, "the --%s file cannot be used: %s", file_option, why);
 	for (int i = 0; pair_option && (pair = cli_values(c, pair_option, i)) != NULL; i++) {
 		size_t len = strcspn(pair, "=");
 

@@ -269,7 +269,7 @@ int configs_alter_client(struct kc *k, const struct config_job *job)
 	if (credentials == 0)
 		return alter_quotas(k, job);
 	if (job->entities_n > 1 || !find_entity(job, "users") || !job->entities[0].name[0])
-		arguments_refuse(job->c, "only a single user with a name has SCRAM credentials");
+		arguments_refuse(job->c, "SCRAM credentials can be changed only for a single, named user");
 	if (credentials < job->added.n + job->deleted.n)
 		arguments_refuse(job->c, "change SCRAM credentials and quotas in separate commands");
 	return alter_credentials(k, job);

@@ -27,7 +27,7 @@ static const struct cli_option quorum_options[] = {
 
 /* options: moldau-kafka-tools.1 */
 static const struct cli_option cub_options[] = {
-	{ "security-protocol", true, "PROTOCOL", "no effect: set security.protocol in the file of -c" },
+	{ "security-protocol", true, "PROTOCOL", "no effect: set security.protocol in the -c file" },
 	{ NULL, false, NULL, NULL },
 };
 

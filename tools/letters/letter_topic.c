@@ -160,8 +160,8 @@ void letter_topic_close(struct letter_topic *t)
 {
 	if (t->passed_over > 0)
 		printable_line(stderr,
-			       "moldau: warning: records of %s that were passed over, because their headers name no "
-			       "group: %lld. Kafka Connect adds such headers only with "
+			       "moldau: warning: records of %s that were skipped, because their headers name no group: "
+			       "%lld. Kafka Connect adds such headers only with "
 			       "errors.deadletterqueue.context.headers.enable=true",
 			       t->name, (long long)t->passed_over);
 	clear_chunk(t);
@@ -208,6 +208,6 @@ int letter_topic_read(struct letter_topic *t, struct cursor *cursor)
 			return status;
 	}
 	if (err != OK || code != KAFKA_NONE || reader_is_stalled(&t->reader, cursor))
-		return reader_fail(&t->reader, cursor, "cannot read the dead letters", err, code);
+		return reader_fail(&t->reader, cursor, "cannot read the dead-letter records", err, code);
 	return CLI_OK;
 }

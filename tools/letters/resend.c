@@ -59,7 +59,7 @@ static int32_t destination_partition(const struct resend *r, const struct letter
 
 static int commit(struct resend *r, int32_t partition, int64_t offset)
 {
-	const char *what = "cannot record which letters were sent again";
+	const char *what = "cannot record which dead-letter records were resent";
 	int16_t code = KAFKA_NONE;
 
 	if (!r->member)
@@ -131,7 +131,7 @@ static int fail_to_send(struct resend *r, const struct letter *letter, int err, 
 {
 	char what[LETTERS_TOPIC_BYTES + 80];
 
-	(void)snprintf(what, sizeof what, "cannot send letter %d:%lld to %s", letter->partition,
+	(void)snprintf(what, sizeof what, "cannot send dead-letter record %d:%lld to %s", letter->partition,
 		       (long long)letter->offset, destination_topic(r, letter));
 	return err != OK ? kc_fail(r->letters.k, what, err) : kc_refused(what, code, STR_NULL);
 }
@@ -214,7 +214,8 @@ static int read_source(struct resend *r, struct letter *letter)
 		if (err == OK && code == KAFKA_OFFSET_OUT_OF_RANGE)
 			break;
 		if (err != OK || code != KAFKA_NONE || reader_is_stalled(&r->source_reader, &cursor))
-			return reader_fail(&r->source_reader, &cursor, "cannot read a letter's record", err, code);
+			return reader_fail(&r->source_reader, &cursor,
+					   "cannot read the original of a dead-letter record", err, code);
 	}
 	return CLI_OK;
 }
@@ -224,7 +225,7 @@ static int check_topic_id(struct resend *r, struct letter *letter)
 {
 	struct metadata_request_metadata_request_topic topic = { .name = str_of(letter->topic) };
 	struct metadata_request request = { .topics = &topic, .topics_n = 1 };
-	const char *what = "cannot find the topic of a letter's record";
+	const char *what = "cannot find the source topic of a dead-letter record";
 	struct metadata_response response;
 	char id[UUID_TEXT + 1];
 
@@ -240,8 +241,8 @@ static int check_topic_id(struct resend *r, struct letter *letter)
 	if (strcmp(id, letter->topic_id) == 0)
 		return CLI_OK;
 	r->wanted = letter;
-	printable_line(stderr, "moldau: letter %d:%lld is of an earlier topic named %s. If that one was restored or "
-			       "mirrored, send it with --letter and --same-records",
+	printable_line(stderr, "moldau: dead-letter record %d:%lld comes from an earlier topic named %s. If that topic "
+			       "was restored or mirrored, send the record with --letter and --same-records",
 		       letter->partition, (long long)letter->offset, letter->topic);
 	return CLI_OK;
 }
@@ -271,16 +272,17 @@ static bool group_reads(const struct resend *r, const struct letter *letter)
 
 static int refuse_foreign(const struct resend *r, const struct letter *letter)
 {
-	char what[LETTERS_TOPIC_BYTES + 120], hint[LETTERS_TOPIC_BYTES + 200];
+	char what[LETTERS_TOPIC_BYTES + 160], hint[LETTERS_TOPIC_BYTES + 200];
 
-	(void)snprintf(what, sizeof what, "letter %d:%lld is of %s-%lld, which the group does not read",
+	(void)snprintf(what, sizeof what, "dead-letter record %d:%lld comes from %s-%lld, which the group does not "
+					  "read",
 		       letter->partition, (long long)letter->offset, letter->topic,
 		       (long long)letter->source_partition);
 	if (letter->source_partition < 0)
-		(void)snprintf(what, sizeof what, "letter %d:%lld does not name the partition of its record",
+		(void)snprintf(what, sizeof what, "dead-letter record %d:%lld does not name its source partition",
 			       letter->partition, (long long)letter->offset);
-	(void)snprintf(hint, sizeof hint, "Send copies elsewhere with --to TOPIC, or pass it with "
-					  "\"moldau groups reset GROUP.resent --topic %s:%d --to-offset %lld\".",
+	(void)snprintf(hint, sizeof hint, "Send copies elsewhere with --to TOPIC, or skip the record with `moldau "
+					  "groups reset GROUP.resent --topic %s:%d --to-offset %lld`.",
 		       r->letters.name,
 		       letter->partition, (long long)letter->offset + 1);
 	cli_error(what, NULL, hint);
@@ -326,7 +328,8 @@ static int send_letter(struct resend *r, struct letter *letter)
 		return status;
 	if (!r->wanted)
 		return add_to_batch(r, letter);
-	printable_line(stderr, "moldau: letter %d:%lld has no copy, and %s-%lld no longer has offset %lld",
+	printable_line(stderr, "moldau: dead-letter record %d:%lld contains no copy of the original, and %s-%lld no "
+			       "longer contains offset %lld",
 		       letter->partition, (long long)letter->offset, letter->topic, (long long)letter->source_partition,
 		       (long long)letter->source_offset);
 	json_array_append_new(r->missing, letter_to_json(letter));
@@ -360,7 +363,7 @@ static int keep_turn(struct resend *r)
 
 	if (status != CLI_OK || !is_lost)
 		return status;
-	cli_error("this run was silent for too long, and another one may have taken over", NULL, "Run it again.");
+	cli_error("this run's group session timed out, and another run may have taken over", NULL, "Run it again.");
 	return CLI_FAILED;
 }
 
@@ -434,7 +437,9 @@ static int send_chosen(struct resend *r, const char *text)
 	}
 	if (status != CLI_OK || count_handled(r) > before)
 		return status;
-	cli_error("the group has no such letter", text, "\"moldau groups dead-letters GROUP --all\" lists them.");
+	cli_error("the group has no such dead-letter "
+		  "record",
+		  text, "`moldau groups dead-letters GROUP --all` lists them.");
 	return CLI_FAILED;
 }
 
@@ -468,7 +473,7 @@ static void print_summary(const struct resend *r)
 	printf("%s %lld record%s again", r->is_dry_run ? "would send" : "sent", (long long)r->sent,
 	       r->sent == 1 ? "" : "s");
 	if (r->duplicates > 0)
-		printf("; duplicate letters: %lld", (long long)r->duplicates);
+		printf("; duplicate dead-letter records: %lld", (long long)r->duplicates);
 	if (missing > 0)
 		printf("; records that are gone: %zu", missing);
 	putchar('\n');

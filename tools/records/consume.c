@@ -147,11 +147,11 @@ static int out_of_range(struct consumer *s, struct cursor *p)
 	bool known = route_list_offset(s->k, &p->route, ROUTE_EARLIEST, &code, &first) == OK && code == 0 &&
 		     route_list_offset(s->k, &p->route, ROUTE_LATEST, &code, &end) == OK && code == 0;
 
-	snprintf(range, sizeof range, "its records have the offsets %lld to %lld", (long long)first,
+	snprintf(range, sizeof range, "its offsets range from %lld to %lld", (long long)first,
 		 (long long)end - 1);
 	if (first == end)
 		snprintf(range, sizeof range, "it has no records; the next one gets the offset %lld", (long long)end);
-	cli_error(what, known ? range : NULL, "Give one of these, or --from-beginning instead of --offset.");
+	cli_error(what, known ? range : NULL, "Give a valid offset, or use --from-beginning instead of --offset.");
 	return CLI_FAILED;
 }
 
@@ -550,7 +550,7 @@ static bool read_topics(struct consumer *s)
 		if (!is_repeated)
 			s->names[s->topics_n++] = topic->topic;
 	}
-	return s->topics_n > 0 || refuse("name one topic, or several", "moldau consume TOPIC [OPTION]...", NULL);
+	return s->topics_n > 0 || refuse("name at least one topic", "moldau consume TOPIC [OPTION]...", NULL);
 }
 
 /* The forms of kcat. "e@" is an end, and not a start. */
@@ -565,7 +565,8 @@ static bool read_offset(const char *text, struct range *range, int *starts)
 		return true;
 	}
 	if (!conf_parse_int(str_of(text + (is_time ? 2 : text[0] == '-')), &number) || number < 0)
-		return refuse("--offset is a number from 0, -N, beginning, end, s@MILLISECONDS or e@MILLISECONDS", text,
+		return refuse("--offset must be a non-negative number, -N, beginning, end, s@MILLISECONDS or "
+			      "e@MILLISECONDS", text,
 			      NULL);
 	if (is_time && text[0] == 'e') {
 		range->until_ms = number;
@@ -588,15 +589,15 @@ static bool read_range(const struct cli *c, struct range *range)
 			return false;
 	starts += of_offset > 0;
 	if (starts > 1)
-		return refuse("it can start at one place only", NULL,
-			      "Leave --offset or --from-beginning out, or --from.");
+		return refuse("only one start position can be given", NULL,
+			      "Use only one of --offset, --from-beginning and --from.");
 	bool is_bounded = range->until_ms >= 0 || cli_has(c, "last");
 
 	if (cli_has(c, "group") && (is_bounded || range->start > AT_BEGINNING))
-		return refuse("a group goes on where it was", NULL,
-			      "\"moldau groups reset\" moves it to an offset or a time.");
+		return refuse("a group resumes from its committed offsets", NULL,
+			      "`moldau groups reset` moves them to another offset or to a time.");
 	if (cli_has(c, "last") && cli_has(c, "count"))
-		return refuse("--last says how many records are printed", NULL, "Leave --count out.");
+		return refuse("--last and --count cannot be used together", NULL, "Leave --count out.");
 	(void)cli_number(c, "last", 1, 1, LAST_RECORDS_MAX);
 	if (starts == 0 && is_bounded)
 		range->start = AT_BEGINNING;
@@ -612,7 +613,7 @@ static bool read_isolation(const struct cli *c, bool *ret_only_committed)
 
 	*ret_only_committed = strcmp(level, "committed") == 0;
 	return *ret_only_committed || strcmp(level, "uncommitted") == 0 ||
-	       refuse("--isolation is committed or uncommitted", text, NULL);
+	       refuse("--isolation must be committed or uncommitted", text, NULL);
 }
 
 static int connect_and_run(struct consumer *s, bool only_committed)

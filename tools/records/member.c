@@ -97,7 +97,7 @@ static int call(struct member *m, int16_t key, int want, const void *req, void *
 		err = E_CLOSED;		/* as if the coordinator were away: there may be one soon */
 	if (err == E_TIMEOUT && m->route.node != KC_ANY) {
 		cli_error("the group's coordinator has not responded yet; waiting for it", NULL,
-			  "It may be waiting for other members; see \"moldau groups describe\".");
+			  "It may be waiting for other members; see `moldau groups describe`.");
 		(void)kc_again(m->k, OK, 0);	/* others may take minutes to join: while it can be found, go on */
 	}
 	if (err != OK) {
@@ -359,8 +359,8 @@ static bool wait_for_turn(const struct member *m, int16_t code, bool *has_said)
 	if (!m->is_exclusive || code != KAFKA_INCONSISTENT_GROUP_PROTOCOL)
 		return false;
 	if (!*has_said)
-		printable_line(stderr, "moldau: waiting for another run, which is a member of the group %s. One that "
-				       "was killed stays there for %d seconds", m->group, SESSION_MS / 1000);
+		printable_line(stderr, "moldau: waiting for another run of this command to leave the group %s. A run "
+				       "that was killed stays a member for %d seconds", m->group, SESSION_MS / 1000);
 	*has_said = true;
 	(void)nanosleep(&(struct timespec){ .tv_nsec = EXCLUSIVE_PAUSE_NS }, NULL);
 	return true;
@@ -430,10 +430,10 @@ int member_beat(struct member *m, bool *ret_again)
 		err = call(m, KAFKA_HEARTBEAT, 3, &q, &r, &code);
 	} while (again(m, err, code));
 	if (err != OK)
-		return kc_fail(m->k, "cannot stay in the group", err);
+		return kc_fail(m->k, "cannot send a heartbeat to the group", err);
 	*ret_again = left_behind(code) || has_grown(m);
 	m->beat_ms = now_ms();
-	return code == 0 || *ret_again ? CLI_OK : kc_refused("cannot stay in the group", code, STR_NULL);
+	return code == 0 || *ret_again ? CLI_OK : kc_refused("cannot send a heartbeat to the group", code, STR_NULL);
 }
 
 struct groups_who member_identity(const struct member *m)

@@ -88,7 +88,7 @@ static int read_options(struct perf *p)
 		const char *equals = strchr(config, '=');
 
 		if (!equals || equals == config)
-			return admin_command_usage("--config is NAME=VALUE", config);
+			return admin_command_usage("--config must be NAME=VALUE", config);
 		p->configs[p->topic.configs_n++] = (struct create_topics_request_creatable_topic_config){
 			{ config, (int32_t)(equals - config) }, str_of(equals + 1) };
 	}

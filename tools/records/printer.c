@@ -103,7 +103,7 @@ static struct field *get_field(struct printer *p, enum record_part part)
 	struct field *field = &p->fields[part];
 
 	if (field_decode(field) == FIELD_PLAIN && field->unexplained_keys > 0)
-		note_once(&p->has_noted_long_keys, "some keys begin like a schema id, but are probably numbers",
+		note_once(&p->has_noted_long_keys, "some keys seem to start with a schema id, but are probably numbers",
 			  "They are printed as they are. --key-type long shows the numbers.");
 	return field;
 }
@@ -273,7 +273,9 @@ static bool read_format(struct printer *p)
 
 	p->is_json = cli_json(p->c) || (format && strcmp(format, "json") == 0);
 	if (format && (cli_has(p->c, "show") || cli_has(p->c, "keys") || cli_json(p->c))) {
-		cli_error("--format says all that is printed", NULL, "Leave --show, --keys and --output out.");
+		cli_error("--format cannot be combined with other output "
+			  "options",
+			  NULL, "Leave --show, --keys and --output out.");
 		return false;
 	}
 	p->format.text = format;
@@ -364,7 +366,7 @@ static enum verdict match_field(struct printer *p, const struct pattern_filter *
 
 	if (verdict == REJECTED && !p->is_raw && field_lacks_registry(field))
 		note_once(&p->has_noted_registry, "some records have a schema id, and only their bytes were searched",
-			  "Give --registry URL to search their decoded text, or --raw if the bytes are meant.");
+			  "Give --registry URL to search their decoded text, or --raw to search the bytes.");
 	if (verdict != REJECTED || field->state != FIELD_FAILED)
 		return verdict;
 	(void)snprintf(p->unsearched_why, sizeof p->unsearched_why, "its %s cannot be decoded: %s",

@@ -182,23 +182,24 @@ int reader_fail(struct reader *reader, const struct cursor *cursor, const char *
 		(void)snprintf(line, sizeof line, "%s-%d has a damaged batch at offset %lld", cursor->route.key,
 			       cursor->route.partition, (long long)cursor->next);
 		cli_error("a record batch cannot be read", line,
-			  "Its broker was told. If another replica is in sync, that one takes over: try again in a few "
-			  "seconds. Otherwise see \"moldau health\".");
+			  "The broker was notified. If another replica is in sync, it will become the leader, so try "
+			  "again in a few seconds. Otherwise see `moldau health`.");
 		return CLI_FAILED;
 	}
 	if (err != OK)
 		return kc_fail(reader->k, what, err);
 	if (code == KAFKA_NONE) {
-		(void)snprintf(line, sizeof line, "the broker sends no records of %s-%d from offset %lld on",
+		(void)snprintf(line, sizeof line, "the broker returns no records for %s-%d from offset %lld onwards",
 			       cursor->route.key, cursor->route.partition, (long long)cursor->next);
-		cli_error(line, NULL, "If the topic is tiered, \"moldau health\" says whether its store works.");
+		cli_error(line, NULL, "If the topic is tiered, `moldau health` shows whether the tiered storage bucket "
+				      "works.");
 		return CLI_FAILED;
 	}
 	if (code != KAFKA_LEADER_NOT_AVAILABLE)
 		return kc_refused(what, code, STR_NULL);
 	(void)snprintf(line, sizeof line, "partition %d has no leader", cursor->route.partition);
-	cli_error(line, "the broker that has it is away",
-		  "\"moldau topics describe\" shows which; --partition N reads another one.");
+	cli_error(line, "the broker that hosts the partition is down",
+		  "`moldau topics describe` shows which broker. Use --partition N to read another partition.");
 	return CLI_FAILED;
 }
 

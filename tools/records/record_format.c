@@ -198,8 +198,8 @@ static const char *unpack(struct pass *p, struct str layout, struct bytes data)
 		if (letter == '<' || letter == '>')
 			is_big_endian = letter == '>';
 		if (piece.len > data.len || (letter == '$' && data.len > 0))
-			return letter == '$' ? "it is longer than the layout of unpack" :
-					       "it is shorter than the layout of unpack";
+			return letter == '$' ? "it is longer than the unpack layout" :
+					       "it is shorter than the unpack layout";
 		if (integer)
 			put_integer(p, piece, is_big_endian, (integer - integers) % 2 == 0);
 		else

@@ -47,7 +47,7 @@ bool record_input_init(struct record_input *input, const struct cli *c)
 	while ((header = cli_values(c, "header", input->headers_n)) != NULL)
 		input->headers[input->headers_n++] = parse_header(header);
 	if (!input->is_json && strcmp(format, "lines") != 0)
-		return refuse_option("--input is lines or json", format);
+		return refuse_option("--input must be lines or json", format);
 	if (input->is_json && (input->separator || input->has_tombstones))
 		return refuse_option("--key-separator and --tombstones are for --input lines", NULL);
 	return true;
@@ -65,18 +65,19 @@ int record_input_open_schemas(struct record_input *input, struct kc *k)
 void record_input_report(const struct record_input *input)
 {
 	if (input->keyless > 0)
-		(void)fprintf(stderr, "%llu had no key, since the line lacks the separator\n",
+		(void)fprintf(stderr, "records without a key, because the line lacks the separator: %llu\n",
 			      (unsigned long long)input->keyless);
 	if (input->pending > 0)
-		(void)fprintf(stderr, "%llu came from transactions that may yet be aborted\n",
+		(void)fprintf(stderr, "records from transactions that may still be aborted: %llu\n",
 			      (unsigned long long)input->pending);
 	if (input->edited > 0)
-		(void)fprintf(stderr, "encoded %llu anew, whose key_decoded or value_decoded had been changed\n",
+		(void)fprintf(stderr, "records re-encoded because key_decoded or value_decoded was edited: %llu\n",
 			      (unsigned long long)input->edited);
 	if (input->unchecked > 0)
-		cli_error("the bytes were sent as they are; a change of key_decoded or value_decoded would be lost",
+		cli_error("the original bytes were sent; any edits to key_decoded or value_decoded were ignored",
 			  NULL,
-			  "To send it, give --registry, or --value-schema or the like. --raw says that none was made.");
+			  "To send edits, give --registry or a schema option such as --value-schema. If there are no "
+			  "edits, --raw hides this warning.");
 }
 
 void record_input_release(struct record_input *input)
@@ -132,7 +133,9 @@ static bool read_bytes(struct record_input *input, const json_t *object, const c
 
 	if (hex)
 		return (!text && wire_hex_from_json(hex, &input->arena, ret)) ||
-		       fail(input, "%s_hex must be pairs of the digits 0-9 and a-f, and stand without %s", name, name);
+		       fail(input, "%s_hex must be pairs of the digits 0-9 and a-f, and cannot be combined with "
+				   "%s",
+			    name, name);
 	if (json_is_string(text))
 		*ret = (struct bytes){ (const uint8_t *)json_string_value(text), (int32_t)json_string_length(text) };
 	else if (json_is_null(text))
@@ -202,7 +205,7 @@ static bool read_position(struct record_input *input, struct input_record *ret)
 	    !read_timestamp(time, &ret->timestamp))
 		return fail(input, "timestamp must be milliseconds since 1970, or such as \"2026-12-23T10:30:00Z\"");
 	if (partition && !json_is_null(partition) && !read_number(partition, -1, INT32_MAX, &number))
-		return fail(input, "partition must be a number from 0");
+		return fail(input, "partition must be a number, 0 or greater");
 	ret->partition = (int32_t)number;
 	return true;
 }
@@ -219,12 +222,12 @@ static bool check_members(struct record_input *input)
 		(void)snprintf(word, sizeof word, " %.30s ", json_object_iter_key(it));
 		if (!strstr(known, word) || strchr(json_object_iter_key(it), ' '))
 			return fail(input,
-				    "a record has no member \"%.100s\"; to send the line itself, leave --input out",
+				    "unknown record field \"%.100s\"; to send the line itself, leave --input out",
 				    json_object_iter_key(it));
 	}
 	return json_object_get(input->line, "value") || json_object_get(input->line, "value_hex") ||
 	       json_object_get(input->line, "value_decoded") ||
-	       fail(input, "it has no value; that of a tombstone is null");
+	       fail(input, "it has no value; for a tombstone, set the value to null");
 }
 
 /* ---- encoding ---- */
@@ -341,7 +344,8 @@ static bool send_edit_or_bytes(struct record_input *input, enum record_part part
 		return true;
 	if (edit == EDIT_UNCLEAR || is_stored_as_json(input, part))
 		return fail(input,
-			    "%s_decoded differs from the bytes%s; --%s-schema sends the one, and --raw the other",
+			    "%s_decoded differs from the bytes%s; --%s-schema sends the decoded text, and --raw sends "
+			    "the bytes",
 			    name, edit == EDIT_UNCLEAR ? " in a long number, which a tool may have rounded" : "", name);
 	input->edited++;
 	return encode_part(input, part, decoded, ret);

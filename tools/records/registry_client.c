@@ -77,7 +77,7 @@ static int open_by_url(const struct client_config *config, struct registry **ret
 
 	*ret = registry_open(&settings, why);
 	if (!*ret)
-		cli_error(why, NULL, "A user and a password go into -X " REGISTRY_USER_INFO "=USER:PASSWORD.");
+		cli_error(why, NULL, "Give the user name and password with -X " REGISTRY_USER_INFO "=USER:PASSWORD.");
 	mem_free(ca_pem);
 	mem_free(user);
 	return *ret ? CLI_OK : CLI_USAGE;

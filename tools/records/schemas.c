@@ -54,7 +54,9 @@ static int load_schema(struct schemas *schemas, const struct cli *c, enum record
 	char why[SCHEMA_WHY_BYTES];
 
 	if (!name && message)
-		cli_error("a message is named without its schema", message, "Give --key-schema or --value-schema too.");
+		cli_error("a Protobuf message name was given without its "
+			  "schema",
+			  message, "Give --key-schema or --value-schema too.");
 	if (!name)
 		return message ? CLI_USAGE : CLI_OK;
 	bool is_file = schema_file_find_type(name) && (!takes_subject || access(name, F_OK) == 0);
@@ -79,9 +81,9 @@ static bool read_type(const struct cli *c, enum record_part part, enum primitive
 
 	*ret = primitive_by_name(name);
 	if (name && *ret == PRIMITIVE_NONE)
-		cli_error("a type is " PRIMITIVE_NAMES, name, NULL);
+		cli_error("the type must be " PRIMITIVE_NAMES, name, NULL);
 	else if (name && cli_has(c, part == PART_KEY ? "key-schema" : "value-schema"))
-		cli_error("a key or value has a type or a schema, not both", NULL, NULL);
+		cli_error("a key or value can have a type or a schema, not both", NULL, NULL);
 	else
 		return true;
 	return false;
@@ -93,7 +95,7 @@ static bool check_raw(const struct cli *c)
 
 	for (size_t i = 0; i < sizeof excluded / sizeof *excluded; i++)
 		if (cli_has(c, excluded[i])) {
-			cli_error("--raw goes with no schema and no type", NULL, NULL);
+			cli_error("--raw cannot be combined with a schema or a type", NULL, NULL);
 			return false;
 		}
 	return true;

@@ -341,7 +341,7 @@ static bool confirm_permanent_deletion(const struct cli *c)
 {
 	if (cli_has(c, "yes"))
 		return true;
-	if (isatty(STDIN_FILENO) && cli_confirm("Records that have these schemas can never be decoded again. Delete?"))
+	if (isatty(STDIN_FILENO) && cli_confirm("Records that use these schemas can never be decoded again. Delete?"))
 		return true;
 	cli_error("nothing was deleted", "after a permanent deletion, records with these schemas cannot be decoded",
 		  "Give --yes to confirm that, or leave out --permanent.");
@@ -387,7 +387,7 @@ static int check_usage(const struct cli *c)
 	if (cli_has(c, "id") && cli_has(c, "version"))
 		return admin_command_usage("--version needs a subject, not --id", NULL);
 	if (strcmp(level, INHERIT) != 0 && !find_level(level))
-		return admin_command_usage("a level is " LEVELS, level);
+		return admin_command_usage("the compatibility level must be " LEVELS, level);
 	if (cli_has(c, "set") && !find_level(level) && c->n_args == 1)
 		return admin_command_usage("--set " INHERIT " needs a subject", NULL);
 	return CLI_OK;

@@ -228,7 +228,7 @@ static int print(const struct cli *c, enum verb verb, struct overview *o,
 	} else if (json_array_size(findings) > 0) {
 		findings_print(findings, SIZE_MAX, stdout);
 	} else if (json_array_size(o->gaps) == 0) {
-		printf("The brokers remember no such refusal of the last %s.\n",
+		printf("The brokers recorded no matching refusals in the last %s.\n",
 		       overview_duration(o, request->max_age_ms));
 	}
 	json_decref(findings);

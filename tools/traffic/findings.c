@@ -4,6 +4,7 @@
 #include <stdarg.h>
 
 #include "tools/admin/admin_command.h"
+#include "tools/suggest.h"
 
 /* It is printable, and so also valid UTF-8. */
 __attribute__((format(printf, 3, 4)))
@@ -76,11 +77,11 @@ static json_t *describe_hot_partition(struct overview *o, const struct describe_
 	traffic_findings_put_writer(&text, topic);
 	set_sentence(finding, "summary", "%s", summary);
 	if (key->percent > 0)
-		set_sentence(finding, "advice", "A key always goes to one partition, so more partitions or brokers "
-						"do not help. Give these records a finer key.");
+		set_sentence(finding, "advice", "A key always goes to one partition, so more partitions or brokers do "
+						"not help. Give these records a key with more distinct values.");
 	else
-		set_sentence(finding, "advice", "Look at its keys and at the producers' partitioner: "
-						"moldau consume %s --partition %d --last 20 --keys",
+		set_sentence(finding, "advice", "Look at its keys and at the producers' partitioner: `moldau consume "
+						"%s --partition %d --last 20 --keys`",
 			     overview_text(o, topic->name), topic->top_partition);
 	admin_command_set(finding, "topic", topic->name);
 	json_object_set_new(finding, "partition", json_integer(topic->top_partition));
@@ -104,18 +105,24 @@ void findings_add_hot_partitions(struct kc *k, struct hot_key_cache *cache, stru
 
 void findings_print(const json_t *findings, size_t max, FILE *to)
 {
-	static const char *const details[] = { "advice", "command" };
+	char *destination = suggest_options("acls");	/* a finding's command is `moldau acls add` */
 	size_t n = json_array_size(findings);
 
 	for (size_t i = 0; i < n && i < max; i++) {
 		const json_t *finding = json_array_get(findings, i);
+		const char *advice = json_string_value(json_object_get(finding, "advice"));
+		const char *command = json_string_value(json_object_get(finding, "command"));
 
 		fprintf(to, "%s\n", json_string_value(json_object_get(finding, "summary")));
-		for (size_t d = 0; d < sizeof details / sizeof *details; d++)
-			if (json_string_length(json_object_get(finding, details[d])) > 0)
-				fprintf(to, "  %s\n", json_string_value(json_object_get(finding, details[d])));
+		if (advice && *advice)
+			suggest_line(to, "  %s", advice);
+		if (command && *command)
+			fprintf(to, "  %s%s\n", command, destination);
 		fputc('\n', to);
 	}
-	if (n > max)
-		fprintf(to, "\"moldau clients refusals\" has %zu more.\n\n", n - max);
+	mem_free(destination);
+	if (n > max) {
+		suggest_line(to, "`moldau clients refusals` shows %zu more.", n - max);
+		fputc('\n', to);
+	}
 }

@@ -42,7 +42,7 @@ static int list_brokers(struct kc *k, const struct cli *c, struct overview *o)
 	struct metadata_response metadata;
 
 	if (version < 0) {
-		cli_error("the traffic is not known", "these brokers are not Moldau's", NULL);
+		cli_error("traffic statistics are not available", "these are not Moldau brokers", NULL);
 		return CLI_FAILED;
 	}
 	wire_init(&wire_describe_cluster_request, &request);
@@ -65,7 +65,7 @@ static int list_brokers(struct kc *k, const struct cli *c, struct overview *o)
 	qsort(o->brokers, (size_t)o->brokers_n, sizeof *o->brokers, compare_brokers);
 	if (o->brokers_n > 0)
 		return CLI_OK;
-	cli_error("there is no such broker", NULL, "\"moldau brokers list\" shows what there is.");
+	cli_error("there is no such broker", NULL, "`moldau brokers list` shows the brokers.");
 	return CLI_FAILED;
 }
 
@@ -102,7 +102,7 @@ static void note_gap(struct overview *o, const struct overview_broker *broker)
 {
 	if (broker->state == OVERVIEW_TOO_OLD)
 		json_array_append_new(o->gaps, json_sprintf("the traffic of broker %d is not known: it runs an older "
-							    "release, or is not Moldau's",
+							    "release, or is not a Moldau broker",
 							    broker->id));
 	else if (broker->state == OVERVIEW_FAILED)
 		json_array_append_new(o->gaps, json_sprintf("the traffic of broker %d is not known: %s", broker->id,
@@ -131,12 +131,12 @@ int overview_load(struct kc *k, const struct cli *c, const struct describe_traff
 	if (status != CLI_OK)
 		return status;
 	if (!traffic_sum_finish(&ret->sum)) {
-		cli_error("the brokers have sent too much", NULL, "Narrow it with --topic or --broker.");
+		cli_error("the brokers' responses are too large", NULL, "Narrow the query with --topic or --broker.");
 		return CLI_FAILED;
 	}
 	if (ret->all->untracked_connections > 0)
-		json_array_append_new(ret->gaps, json_sprintf("%d connections are of clients for which the brokers had "
-							      "no room",
+		json_array_append_new(ret->gaps, json_sprintf(
+			"%d connections are not listed, because the brokers' client tables were full",
 							      ret->all->untracked_connections));
 	return CLI_OK;
 }

@@ -162,7 +162,9 @@ static void print_partitions(struct overview *o, FILE *to)
 static void print_clients(struct overview *o, FILE *to)
 {
 	if (o->all->clients_error_code != KAFKA_NONE) {
-		fputs("Clients and refusals are shown only to those who may describe the cluster.\n", to);
+		fputs("Clients and refusals are shown only to users with the Describe permission on the "
+		      "cluster.\n",
+		      to);
 		return;
 	}
 	struct cli_table *table = cli_table_new(3 + OVERVIEW_RATE_COLUMNS, (const char *const[]){
@@ -199,7 +201,7 @@ static void draw(struct top *t)
 
 	if (!to)
 		return;
-	fprintf(to, "By %s. Keys: b bytes, r requests, e errors, t throttled, q quit\n", orders[t->order]);
+	fprintf(to, "Sorted by %s. Keys: b bytes, r requests, e errors, t throttled, q quit\n", orders[t->order]);
 	overview_print_gaps(&t->o, to);
 	fputc('\n', to);
 	print_tables(t, to);
@@ -337,11 +339,13 @@ static int run_top_command(const struct cli *c)
 	if (c->n_args > 0)
 		return admin_command_usage("unexpected argument; a topic is given with --topic", c->args[0]);
 	if (cli_has(c, "once") && cli_has(c, "interval"))
-		return admin_command_usage("--once and --interval exclude each other", NULL);
+		return admin_command_usage("--once and --interval cannot be used together", NULL);
 	while (t.order < TRAFFIC_ORDERS_N && strcmp(orders[t.order], cli_value(c, "sort", orders[0])) != 0)
 		t.order++;
 	if (t.order == TRAFFIC_ORDERS_N)
-		return admin_command_usage("--sort is bytes, requests, errors or throttled", cli_value(c, "sort", ""));
+		return admin_command_usage("--sort must be bytes, requests, errors or "
+					   "throttled",
+					   cli_value(c, "sort", ""));
 	t.is_live = isatty(STDOUT_FILENO) && !cli_has(c, "once") && !cli_json(c);
 	t.k = kc_open_with_own_id(c);
 	if (!t.k)

@@ -41,7 +41,7 @@ const char *app_config_check_value(enum app_client client, const char *value)
 	if (len > KCAT_VALUE_MAX)
 		return "kcat reads at most 480 bytes of it";
 	if (value[0] == ' ' || value[len - 1] == ' ')
-		return "kcat drops blanks at its ends";
+		return "kcat drops its leading and trailing spaces";
 	if (strstr(value, "\\:") || strstr(value, "\\="))
 		return "kcat drops a backslash before \":\" or \"=\"";
 	return NULL;

@@ -26,6 +26,7 @@
 #include "os/disk/file_os.h"
 #include "os/disk/fs_os.h"
 #include "tools/client_config.h"
+#include "tools/suggest.h"
 #include "users.h"
 #include "wire/kafka_error.h"
 
@@ -33,7 +34,7 @@
 #define BOOTSTRAP_BYTES_MAX (1u << 20)
 #define RETRY_US 100000
 #define PROGRESS_MS 2000
-#define WITHOUT_CONFIGURATION "Name the applications' listener, or use \"moldau users set\" and \"moldau acls add\"."
+#define WITHOUT_CONFIGURATION "Name the applications' listener, or use `moldau users set` and `moldau acls add`."
 
 struct creation {
 	struct kc *k;
@@ -76,9 +77,10 @@ static int read_options(struct creation *n)
 	const char *client = cli_value(n->c, "client", "java");
 
 	if (!app_client_find(client, &n->config.client))
-		return admin_command_usage("--client is java, librdkafka or kcat", client);
+		return admin_command_usage("--client must be java, librdkafka or kcat", client);
 	if (cli_has(n->c, "ca-file") && n->config.client != APP_KCAT)
-		return admin_command_usage("--ca-file is for --client kcat", "The other configurations hold the CA.");
+		return admin_command_usage("--ca-file is for --client kcat",
+					   "The other clients' configurations embed the CA certificate.");
 	if (users_check_name(n->user) != CLI_OK)
 		return CLI_USAGE;
 	(void)users_iterations_option(n->c);
@@ -203,7 +205,7 @@ static int choose_mechanism(struct creation *n)
 		err = ask_any_broker(n, login_check_mechanism);
 	}
 	if (err == E_PERM) {
-		cli_error("the listener that this command uses does not offer this login",
+		cli_error("the listener that this command uses does not offer this SASL mechanism",
 			  n->mechanism ? n->config.mechanism : "SCRAM", WITHOUT_CONFIGURATION);
 		return CLI_FAILED;
 	}
@@ -287,10 +289,10 @@ static int check_file(struct creation *n)
 	if (!path || lstat(path, &status) != 0)
 		return CLI_OK;
 	if (!S_ISREG(status.st_mode))
-		return admin_command_usage("--file must name an ordinary file", path);
+		return admin_command_usage("--file must name a regular file", path);
 	if (n->exists || status.st_size == 0 || cli_has(n->c, "reset-password"))
 		return CLI_OK;
-	cli_error("this file exists, and may have another user's password", path,
+	cli_error("this file exists, and may contain another user's password", path,
 		  "Nothing was changed. Name another file, or delete this one.");
 	return CLI_FAILED;
 }
@@ -352,7 +354,7 @@ static const struct kc_broker *find_unready_broker(struct creation *n)
 		if (login_check_password(&n->login, str_of(b->host), b->port) != OK)
 			return b;
 		if (!grants_are_known(n->k, &n->grants, b->id)) {
-			(void)snprintf(n->login.why, sizeof n->login.why, "it does not list the ACLs");
+			(void)snprintf(n->login.why, sizeof n->login.why, "it does not list the new ACLs yet");
 			return b;
 		}
 	}
@@ -373,7 +375,7 @@ static int wait_for_brokers(struct creation *n)
 			       unready->host, unready->port);
 		if (waited_ms >= (uint64_t)kc_timeout_ms(n->k)) {
 			cli_error(what, n->login.why,
-				  "The user is stored: keep the configuration. \"moldau health\" says more.");
+				  "The user is stored: keep the configuration. `moldau health` shows details.");
 			return CLI_FAILED;
 		}
 		if (waited_ms >= PROGRESS_MS && !is_reported) {
@@ -392,7 +394,7 @@ static int wait_for_brokers(struct creation *n)
 /* They are not put into the configuration, since they have a cost that only the application's owner can weigh. */
 static void advise_on_timeouts(enum app_client client)
 {
-	printable_line(stderr, "To wait less for a host that has lost power, add %s=5000 and %s=5000.",
+	printable_line(stderr, "To fail over faster when a host loses power, add %s=5000 and %s=5000.",
 		       client == APP_JAVA ? "request.timeout.ms" : "socket.timeout.ms",
 		       "socket.connection.setup.timeout.ms");
 	printable_line(stderr, "Slower requests are then sent again, so producers need enable.idempotence=true.");
@@ -409,10 +411,10 @@ static void report_success(const struct creation *n)
 	int inherited = n->exists ? 0 : grants_count_others(n->k, n->user, &n->grants);
 
 	if (inherited > 0)
-		printable_line(stderr,
-			       "Earlier ACLs of this name apply to it too (%d). "
-			       "\"moldau acls list --principal User:%s\" shows them.",
-			       inherited, n->user);
+		suggest_line(stderr,
+			     "Existing ACLs for this user name also apply to the new user (%d). `moldau acls list "
+			     "--principal User:%s` shows them.",
+			     inherited, n->user);
 	if (cli_has(n->c, "consume") && !cli_has(n->c, "group") && !cli_has(n->c, "streams"))
 		printable_line(stderr, "No --group was given. A consumer needs one to join a group or to commit.");
 	if (n->brokers_n > 1)
@@ -454,7 +456,9 @@ int users_create(struct kc *k, const struct cli *c)
 	struct creation creation = { .k = k, .c = c, .user = c->args[1] };
 
 	if (!kc_config(k)->sasl) {
-		cli_error("the listener that this command uses has no logins", NULL, WITHOUT_CONFIGURATION);
+		cli_error("the listener that this command uses does not use SASL "
+			  "authentication",
+			  NULL, WITHOUT_CONFIGURATION);
 		return CLI_FAILED;
 	}
 	int status = run_steps(&creation);

@@ -100,8 +100,8 @@ static int wait_for_broker(const struct propagation *p, const struct kc_broker *
 			return CLI_OK;
 		}
 		if (waited_ms >= kc_timeout_ms(p->k)) {
-			report_lag(broker, "The change is stored. Until that broker applies it, the former permissions "
-					   "and passwords hold there. \"moldau health\" says more.");
+			report_lag(broker, "The change is stored. Until that broker applies it, it still uses the "
+					   "previous permissions and passwords. `moldau health` shows details.");
 			return CLI_FAILED;
 		}
 		if (has_responded && waited_ms >= PROGRESS_MS && !is_reported) {

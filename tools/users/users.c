@@ -15,6 +15,7 @@
 #include "tools/client_config.h"
 #include "tools/command.h"
 #include "tools/hosts/administrator.h"
+#include "tools/suggest.h"
 #include "wire/kafka_error.h"
 
 /* options: moldau-users.1 */
@@ -68,7 +69,7 @@ enum scram_mechanism users_mechanism_option(const struct cli *c)
 	for (enum scram_mechanism m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++)
 		if (str_is_nocase(str_of(name), mechanism_names[m]))
 			return m;
-	exit(admin_command_usage("--mechanism is SCRAM-SHA-256 or SCRAM-SHA-512", name));
+	exit(admin_command_usage("--mechanism must be SCRAM-SHA-256 or SCRAM-SHA-512", name));
 }
 
 static bool is_selected(enum scram_mechanism only, int mechanism)
@@ -85,7 +86,7 @@ int users_check_name(const char *name)
 {
 	const char *reason = entry_check_user(str_of(name));
 
-	return reason ? admin_command_usage("a user cannot be named so", reason) : CLI_OK;
+	return reason ? admin_command_usage("invalid user name", reason) : CLI_OK;
 }
 
 /* The users that the arguments name; all if there are none. */
@@ -222,7 +223,9 @@ int users_read_password(const struct cli *c, char ret[PASSWORD_BYTES])
 		if (path)
 			(void)fclose(f);
 		if (!is_text)
-			return admin_command_usage("the password has zero bytes, as UTF-16 does", "Save it as UTF-8.");
+			return admin_command_usage("the password contains NUL bytes, so it may be "
+						   "UTF-16",
+						   "Save it as UTF-8.");
 	}
 	ret[strcspn(ret, "\r\n")] = 0;
 	if (!ret[0] || strlen(ret) > PASSWORD_MAX)
@@ -291,8 +294,9 @@ static void report_remaining_acls(const char *user, const json_t *acls)
 			       get_text(acl, "operation"), get_text(acl, "resource_type"), get_text(acl, "name"),
 			       get_text(acl, "pattern_type"), get_text(acl, "host"));
 	}
-	printable_line(stderr, "\"moldau acls remove --allow-principal User:%s\" removes its permissions.", user);
-	printable_line(stderr, "With allow.everyone.if.no.acl.found=true, whatever loses its last ACL is open to all.");
+	suggest_line(stderr, "`moldau acls remove --allow-principal User:%s` removes its permissions.", user);
+	printable_line(stderr, "With allow.everyone.if.no.acl.found=true, a resource that loses its last ACL is open "
+			       "to everyone.");
 }
 
 static int delete_user(struct kc *k, const struct cli *c)

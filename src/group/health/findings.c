@@ -175,8 +175,8 @@ static const char *tell_loss(struct text *out, enum lag_loss loss)
 {
 	if (loss == LOSS_UNASSIGNED) {
 		text_add(out, ", and the group reads only other partitions");
-		return "If the topic has got more partitions, the client has not noticed them. Restart a consumer, and "
-		       "turn on the client's discovery of partitions. Services that read different topics need "
+		return "If partitions were added to the topic, the client has not noticed them. Restart a consumer, "
+		       "and turn on the client's partition discovery. Services that read different topics need "
 		       "different group ids.";
 	}
 	if (loss == LOSS_STOPPED) {
@@ -184,7 +184,7 @@ static const char *tell_loss(struct text *out, enum lag_loss loss)
 		return "Start the consumer, or see why its job has not run.";
 	}
 	text_add(out, ", and its consumer has hung, died or keeps failing");
-	return "See the consumer's log, and start it again. The group's rebalances say how it has left.";
+	return "See the consumer's log, and start it again. The group's rebalances show how it left.";
 }
 
 static const char *tell_stuck(struct text *out, const struct tally *tally)
@@ -207,18 +207,18 @@ static const char *tell_stuck(struct text *out, const struct tally *tally)
 	if (tally->verdict.rule == RULE_SILENT) {
 		text_add(out, ", and has sent no heartbeat for ");
 		wording_duration(out, tally->worst.input.silent_ms);
-		return "It has died or lost its network, and keeps its partitions until its session ends. "
-		       "Start it again.";
+		return "The consumer has died or lost its network, and keeps its partitions until its session times "
+		       "out. Start it again.";
 	}
 	if (tally->points_to_record)
 		return "See the consumer's log. If it cannot process that record, correct the consumer, or stop the "
 		       "group's consumers and skip the record.";
 	if (tally->verdict.rule == RULE_GOING_BACK)
-		return "The consumer fetches the same records again and again. See its log for what it fails on.";
+		return "The consumer fetches the same records again and again. See its log for the error.";
 	if (tally->verdict.reading == READING_STOPPED)
 		return "The consumer has stopped fetching the partition. See its log, and restart it if it hangs.";
 	if (tally->verdict.reading == READING_ON)
-		return "The consumer fetches on, but does not commit. See its log for what it waits for.";
+		return "The consumer keeps fetching, but does not commit. See its log for what it waits for.";
 	return "See the consumer's log, and restart it if it hangs.";
 }
 
@@ -274,7 +274,7 @@ static const char *tell_falling_behind(struct text *out, const struct tally *tal
 		text_add(out, " are consumed");
 	}
 	add_owner(out, &tally->worst);
-	return "Make the consumer faster, or add consumers. A group can use as many as its topics have partitions.";
+	return "Make the consumer faster, or add consumers. A group can use at most one consumer per partition.";
 }
 
 static const char *tell_near_retention(struct text *out, const struct tally *tally)

@@ -199,7 +199,7 @@ void rebalances_free(struct group *g)
 /* ---- words ---- */
 
 #define POLL_ADVICE \
-	"It takes too long between two calls of poll(). Raise max.poll.interval.ms, or lower max.poll.records."
+	"The consumer takes too long between calls to poll(). Raise max.poll.interval.ms, or lower max.poll.records."
 
 enum shown_limit { NO_LIMIT, SESSION_LIMIT, POLL_LIMIT };
 
@@ -213,10 +213,10 @@ static const struct {
 		"left and came back without a restart, so it probably exceeded its poll interval of ", POLL_LIMIT,
 		POLL_ADVICE },
 	[REBALANCE_LEFT] = { "left", "left", NO_LIMIT,
-			     "It leaves soon after it has joined. See its log for why it stops or unsubscribes." },
+			     "The consumer leaves soon after joining. See its log for why it stops or unsubscribes." },
 	[REBALANCE_POLL_INTERVAL] = { "poll_interval", "exceeded its poll interval of ", POLL_LIMIT, POLL_ADVICE },
 	[REBALANCE_SESSION_TIMEOUT] = { "session_timeout", "sent no heartbeat for ", SESSION_LIMIT,
-		"It crashes, freezes or loses its network. See its log, its restarts and its memory limit." },
+		"The consumer crashes, freezes or loses its network. See its log, its restarts and its memory limit." },
 	[REBALANCE_TIMEOUT] = { "rebalance_timeout", "did not follow a rebalance within its poll interval of ",
 				POLL_LIMIT, POLL_ADVICE },
 	[REBALANCE_SUBSCRIPTION] = { "subscription", "changed its subscription", NO_LIMIT, "" },

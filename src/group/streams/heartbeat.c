@@ -190,7 +190,8 @@ static struct refusal adopt_topology(struct heartbeat *h, const struct topology 
 	if (!h->g)
 		bytes += group_bytes(h->r->group_id);
 	if (!offsets_have_memory(h->s, h->g, bytes))
-		return (struct refusal){ KAFKA_COORDINATOR_NOT_AVAILABLE, "Groups use all of offsets.memory.bytes." };
+		return (struct refusal){ KAFKA_COORDINATOR_NOT_AVAILABLE,
+					 "Groups have reached the memory limit offsets.memory.bytes." };
 	if (h->g && !sg && (h->g->stored || h->g->pending.n > 0))
 		write_group_gone(h->s, h->g->id);	/* an empty classic group; its offsets stay */
 	streams_write_topology(h->s, h->r->group_id, sent);
@@ -300,7 +301,8 @@ static struct refusal update_member(struct heartbeat *h, const struct streams_ba
 	if (h->m && wire_equal(&wire_streams_group_member_metadata_value, &h->m->metadata, &metadata))
 		return ACCEPTED;
 	if (!streams_has_memory(h->s, h->g, h->m, &metadata))
-		return (struct refusal){ KAFKA_COORDINATOR_NOT_AVAILABLE, "Members use all of groups.memory.bytes." };
+		return (struct refusal){ KAFKA_COORDINATOR_NOT_AVAILABLE,
+					 "Members have reached the memory limit groups.memory.bytes." };
 	/* Without the delay the first thread would restore all tasks, only to give most of them up a moment later. */
 	if (sg->members.n == 0)
 		sg->delay_until_ms = h->s->mono + h->settings.initial_delay_ms;

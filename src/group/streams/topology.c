@@ -248,7 +248,8 @@ static bool index_and_check(struct topology *t, struct text *why)
 			return false;
 	if (topology_is_decidable(t))
 		return true;
-	text_add(why, "A repartition topic gets no number of partitions, because no source topic leads to it.");
+	text_add(why, "The partition count of a repartition topic cannot be determined, because no source topic leads "
+		      "to it.");
 	return false;
 }
 
