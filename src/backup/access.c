@@ -130,7 +130,8 @@ static bool add_rules_of_cluster(struct backup_restore *r, struct rules *rules)
 		if (applies_to(e->pattern_type, e->resource_name, rules->name) &&
 		    !applies_to(e->pattern_type, e->resource_name, rules->original))
 			restore_add_difference(
-				r, "acls_of_new_name", "The ACLs for %.*s apply to %.*s, and not to its original.",
+				r, "acls_of_new_name", "The ACLs for %.*s apply to %.*s, but not to the original "
+						       "topic.",
 				e->resource_name.len, e->resource_name.p, rules->name.len, rules->name.p);
 		for (int32_t i = 0; i < e->acls_n; i++)
 			add_rule(rules,
@@ -262,10 +263,12 @@ static bool plan_rules(struct backup_restore *r, const struct source_topic *topi
 	if (rules->reads_backup && !add_rules_of_backup(r, topic, rules))
 		return false;
 	if (copied > 0)
-		restore_add_difference(r, "acls_created", "%.*s gets the present ACLs of its original: %d.",
+		restore_add_difference(r, "acls_created", "ACLs that %.*s gets from the current ACLs of the original "
+							  "topic: %d.",
 				       rules->name.len, rules->name.p, copied);
 	if (rules->request.creations_n > copied)
-		restore_add_difference(r, "acls_created", "%.*s gets ACLs from the backup that have been removed: %d.",
+		restore_add_difference(r, "acls_created", "ACLs that %.*s gets from the backup, although they have "
+							  "since been removed: %d.",
 				       rules->name.len, rules->name.p, rules->request.creations_n - copied);
 	return true;
 }

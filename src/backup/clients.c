@@ -98,6 +98,6 @@ void restore_warn_of_clients(struct backup_restore *r)
 	for (const struct restore_report_client *c = r->clients; c < array_end(r->clients, r->clients_n); c++)
 		if (client_software_quirks(c->software.p) & QUIRK_KEEPS_OLD_TOPIC_ID)
 			restore_add_difference(r, "clients_fail",
-					       "Clients with franz-go (kgo) get only errors for the topic from the "
-					       "exchange on, until they are restarted.");
+					       "Once the restored topic replaces the current one, franz-go (kgo) "
+					       "clients get only errors for it until they are restarted.");
 }

@@ -496,7 +496,8 @@ static void fail_without_object(struct backup_cursor *c)
 	struct text t = text_open(c->message, sizeof c->message);
 
 	c->is_hole = true;
-	text_printf(&t, "no object has the offsets from %lld to %lld", (long long)c->offset, (long long)(c->next - 1));
+	text_printf(&t, "no object contains the offsets from %lld to %lld",
+		    (long long)c->offset, (long long)(c->next - 1));
 	c->done(c, E_NOENT);
 }
 

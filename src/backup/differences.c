@@ -56,18 +56,19 @@ static void compare_topic(struct backup_restore *r, const struct source_topic *t
 		older += t->partitions[p].as_of_ms != 0;
 	if (older > 0 && !is_restored(t) && !r->source.snapshot.has_offsets_ahead)
 		restore_add_difference(r, "offsets_older",
-				       "The groups' offsets are those of an earlier point, or missing, "
-				       "so that no record is skipped.");
+				       "The groups' committed offsets come from an earlier restore point, or are "
+				       "omitted, so that no record is skipped.");
 	if (!is_restored(t))
 		return;
 	if (older > 0)
 		restore_add_difference(r, "records_older",
-				       "%.*s: partitions that are older than the point, and may lack "
-				       "its last records: %d.",
+				       "%.*s: partitions that are older than the restore point, and may lack their "
+				       "last records: %d.",
 				       name.len, name.p, older);
 	if (is_excluded(&t->stored))
 		restore_add_difference(r, "records_excluded",
-				       "%.*s has backup.enable=false, so it gets only tiered records.", name.len,
+				       "%.*s has backup.enable=false, so only its tiered records are restored.",
+				       name.len,
 				       name.p);
 	if (!r->takes_back && r->target.brokers > 0 && t->stored.replication_factor > r->target.brokers)
 		restore_add_difference(r, "fewer_replicas", "%.*s had %d replicas, and gets %d.", name.len, name.p,
@@ -96,8 +97,8 @@ static void warn_of_patterns(struct backup_restore *r)
 
 	if (strncmp(r->topic, r->new_name, first_word) == 0)
 		restore_add_difference(r, "name_matches_patterns",
-				       "A consumer that subscribes by a pattern may also read %.249s, and so get "
-				       "records twice or bad ones. %s can give it a name that begins differently.",
+				       "A consumer that subscribes by a pattern may also read %.249s, and get "
+				       "duplicate or bad records. Use %s to give it a different prefix.",
 				       r->new_name, r->takes_back ? "--keep-as" : "--as");
 }
 
@@ -119,7 +120,7 @@ static void compare_access(struct backup_restore *r)
 				       "This cluster lets every client use a topic that has no ACL, and the original "
 				       "did not.");
 	if (!r->topic && snapshot->users > r->users.nodes_n)
-		restore_add_difference(r, "users_left_out", "Users that are left out: %d. %s", (int)snapshot->users,
+		restore_add_difference(r, "users_left_out", "Users that are not restored: %d. %s", (int)snapshot->users,
 				       snapshot->secrets.len > 0 ?
 					       "Run the command with backup.secrets.key to add them." :
 					       "The original had no backup.secrets.key.");
@@ -135,9 +136,9 @@ static void compare_retention(struct backup_restore *r)
 	if (expires)
 		restore_add_difference(
 			r, "retention_paused",
-			"A topic's retention by time waits after the restore, for "
-			"as long as its retention.ms, from ten minutes to a day. Then it deletes the old "
-			"records. The setting retention.paused.until.ms has the time. retention.bytes does not wait.");
+			"Time-based retention is paused after the restore for the topic's retention.ms (at least ten "
+			"minutes, at most a day), and then deletes the old records. retention.paused.until.ms shows "
+			"when the pause ends. retention.bytes is not paused.");
 }
 
 static void note_offsets_ahead(struct backup_restore *r)
@@ -148,11 +149,11 @@ static void note_offsets_ahead(struct backup_restore *r)
 	for (const struct backup_object *o = s->snapshots.v; o < array_end(s->snapshots.v, s->snapshots.n); o++)
 		if (backup_name_has(o->name, POINT_COMPLETE) && o->name.version < s->name.version)
 			(void)snprintf(advice, sizeof advice,
-				       " The last point whose offsets skip nothing is --at %lld.",
+				       " The last restore point whose offsets skip nothing is --at %lld.",
 				       (long long)backup_name_time_ms(o->name));
 	restore_add_difference(r, "offsets_ahead",
-			       "The groups' offsets are newer than some partitions or transactions of the point. An "
-			       "application that wrote to those does not repeat the outputs that they lack.%s",
+			       "The groups' offsets are newer than some partitions or transactions of the restore "
+			       "point. An application that wrote to them will not produce the missing output again.%s",
 			       advice);
 }
 
@@ -170,7 +171,8 @@ static void compare_backups(struct backup_restore *r)
 							 "backups. Set it on every broker.");
 	if (restore_shortens_history(r))
 		restore_add_difference(r, "backup_retention_shorter",
-				       "backup.retention.ms is %lld here, and was %lld. Older points will be deleted.",
+				       "backup.retention.ms is %lld here, and was %lld. Older restore points will be "
+				       "deleted.",
 				       (long long)r->target.retention_ms, (long long)r->source.snapshot.retention_ms);
 }
 
@@ -182,28 +184,29 @@ void restore_list_differences(struct backup_restore *r)
 	if (backup_is_damaged(s))
 		restore_add_difference(r, "records_missing", "Records are missing or damaged in %u places.", s->faults);
 	else if (s->faults > 0)
-		restore_add_difference(r, "records_missing", "Partitions of which this point has no records: %u.",
+		restore_add_difference(r, "records_missing", "Partitions with no records in this restore point: %u.",
 				       s->faults);
 	if (s->snapshot.has_offsets_ahead && r->groups > 0)
 		note_offsets_ahead(r);
 	if (!r->topic && s->snapshot.is_partly_exact)
-		restore_add_difference(r, "not_exact", "The point is exact, except for the partitions that are older.");
+		restore_add_difference(r, "not_exact",
+				       "The restore point is exact, except for the partitions that are older.");
 	else if (!r->topic && !backup_is_exact(s))
 		restore_add_difference(r, "not_exact",
-				       "%s A transaction of the last moments may be whole in one partition "
-				       "and missing in another, and %s.",
-				       backup_is_point(s) ? "The point is not exact." :
+				       "%s A transaction from just before it may be complete in one partition and "
+				       "missing in another, and %s.",
+				       backup_is_point(s) ? "The restore point is not exact." :
 							    "The backup has no restore points.",
 				       backup_is_point(s) ? "records may be processed twice" :
 							    "offsets may be older or newer than the records");
 	if (s->until_ms > 0 && s->at_ms == s->until_ms)
-		restore_add_difference(r, "earlier_point", "The topic is compacted, so it is taken from the last point "
-							   "before that time.");
+		restore_add_difference(r, "earlier_point", "The topic is compacted, so it is taken from the last "
+							   "restore point before that time.");
 	if (r->oldest_left_out + r->newest_left_out > 0)
 		restore_add_difference(r, "until_leaves_out",
-				       "--until leaves out %lld offsets that the topic had at that time: retention has "
-				       "deleted them since, or they follow a record with a later timestamp. --at with "
-				       "the same time brings them back.",
+				       "--until leaves out up to %lld records that the topic had at that time: "
+				       "retention has deleted them since, or they follow a record with a later "
+				       "timestamp. --at with the same time brings them back.",
 				       (long long)r->oldest_left_out + r->newest_left_out);
 	for (const struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
 		if (t->is_selected)
@@ -211,7 +214,7 @@ void restore_list_differences(struct backup_restore *r)
 		else if (!r->topic && !meta_topic_internal(t->stored.name) &&
 			 restore_find_topic(s, t->stored.name) == t)
 			restore_add_difference(r, "topic_deleted",
-					       "%.*s was deleted before the point. --at with an earlier "
+					       "%.*s was deleted before the restore point. --at with an earlier "
 					       "time, or --topic, brings it back.",
 					       t->stored.name.len, t->stored.name.p);
 	}

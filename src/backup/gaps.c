@@ -82,7 +82,8 @@ static void note_estimate(struct backup_restore *r, const struct source_topic *t
 	if (!r->topic)
 		return;
 	restore_add_difference(r, "end_estimated",
-			       "It is not known exactly where %.*s had ended, so its gap is larger by %lld offsets.",
+			       "The exact end offsets of %.*s are unknown, so its offset gap is larger by %lld "
+			       "offsets.",
 			       t->stored.name.len, t->stored.name.p, (long long)choose_margin(r));
 }
 
@@ -249,8 +250,8 @@ static bool ask_leader(struct backup_restore *r, int32_t broker, struct list_off
 		if (err == OK && note_listed_ends(r, topic, &response))
 			return true;
 		if (err != OK || restore_is_late(s, end_ms))
-			return restore_fail_call(s, STR("asking where the topic ends"), err, KAFKA_LEADER_NOT_AVAILABLE,
-						 STR_NULL);
+			return restore_fail_call(s, STR("reading the topic's end offsets"), err,
+						 KAFKA_LEADER_NOT_AVAILABLE, STR_NULL);
 	}
 }
 
@@ -368,8 +369,8 @@ bool restore_raise_floors(struct backup_restore *r)
 	}
 	if (offsets > 0)
 		restore_add_difference(r, "offset_gap",
-				       "New records begin after a gap, so that no consumer skips one. Offsets that are "
-				       "left out: %lld.",
+				       "New records begin after an offset gap, so that no consumer skips a record. "
+				       "Size of the gap: %lld.",
 				       offsets);
 	return true;
 }

@@ -70,7 +70,7 @@ static bool choose_only_backup(struct backup_source *s)
 		return false;
 	if (n == 0)
 		return backup_fail(s, "The brokers need backup.interval.ms, or the original's bucket and prefix.",
-				   "the store has no backup");
+				   "the backup store contains no backup");
 	s->id = ids[0];
 	if (n == 1)
 		return true;
@@ -78,7 +78,7 @@ static bool choose_only_backup(struct backup_source *s)
 		uuid_text(&ids[i], id);
 		text_printf(&t, " %s", id);
 	}
-	return backup_fail(s, "Choose one with --from ID.", "the store has several backups:%s", list);
+	return backup_fail(s, "Choose one with --from ID.", "the backup store contains several backups:%s", list);
 }
 
 /* Sets the source's id and port, and the target. reads_own: without an id, a cluster that has a backup means that. */
@@ -100,7 +100,7 @@ static bool choose_backup(struct backup_restore *r, const struct backup_host *ho
 	if (state.is_managed && !is_own)
 		return backup_fail(s, NULL, "a managed cluster reads only its own backup");
 	if (is_own && state.interval_ms <= 0 && state.point_ms <= 0 && uuid_is_zero(&state.source_id))
-		return backup_fail(s, "backup.interval.ms turns backups on, or `moldau clusters set-backup` does.",
+		return backup_fail(s, "Set backup.interval.ms to turn backups on, or run `moldau clusters set-backup`.",
 				   "the cluster has no backup");
 	/* As the downloads choose it. A restore that is no clone takes its backup over, in the brokers' own store. */
 	if (!is_own && (r->is_clone || r->topic))
@@ -176,7 +176,7 @@ static void note_kept_result(struct backup_attempt *a, const struct backup_resto
 			lacks_records = true;
 	if (!lacks_records)
 		return;
-	(void)snprintf(text, sizeof text, "%s may lack records that the topic had last: they did not reach the backup.",
+	(void)snprintf(text, sizeof text, "%s may lack the topic's last records: they did not reach the backup.",
 		       kept->new_name);
 	arena_init(&arena, BACKUP_ARENA_CHUNK, BACKUP_ARENA_MAX);
 	if (wire_decode(&wire_restore_report, 0, a->op.report.p, (size_t)a->op.report.len, &arena, &report) == OK) {
@@ -292,7 +292,7 @@ static bool close_present_topic(struct backup_attempt *a, struct backup_restore 
 	restore_find_offline_ends(r, present);
 	a->op.is_closing = true;
 	a->op.is_sealed = false;
-	a->op.progress = STR("exchanging the topics");
+	a->op.progress = STR("swapping the topics");
 	if (!save(a, &r->source) || !restore_await_closing(r))
 		return false;
 	if (!seal_present_topic(a, r, present))

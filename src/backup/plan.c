@@ -3,8 +3,9 @@
 #include "base/array.h"
 #include "base/mutant.h"
 
-#define HINT_LOSS "Put the objects back, or choose another point with --at. With --accept-loss, all else is restored."
-#define HINT_ABSENCE "Choose another point with --at. With --accept-loss, all else is restored."
+#define HINT_LOSS "Put the objects back, or choose another restore point with --at. With --accept-loss, everything " \
+		  "else is restored."
+#define HINT_ABSENCE "Choose another restore point with --at. With --accept-loss, everything else is restored."
 
 struct source_topic *restore_find_topic(const struct backup_source *s, struct str name)
 {
@@ -144,7 +145,7 @@ static struct source_topic *survey_topic(struct backup_restore *r)
 	struct source_topic *topic = find_original(r);
 
 	if (!topic || meta_topic_internal(topic->stored.name)) {
-		(void)backup_fail(s, "`moldau restore --dry-run` lists what it has.",
+		(void)backup_fail(s, "`moldau restore --dry-run` lists the backup's topics.",
 				  "the backup has no topic %.300s%s", r->topic, s->at_ms > 0 ? " at that time" : "");
 		return NULL;
 	}
@@ -185,7 +186,7 @@ static bool plan_topic(struct backup_restore *r)
 	}
 	if (topic && topic->is_torn)
 		backup_note_fault(s, topic, 0,
-				  "compaction has removed values of that time, which later ones had replaced");
+				  "compaction has removed values of that time, because later values replaced them");
 	if (topic && s->until_ms > 0)
 		return restore_compare_until(r, topic);
 	return topic != NULL;
@@ -228,7 +229,7 @@ bool restore_plan_and_check(struct backup_restore *r)
 		s->port->show_difference(s->port->ctx, r->differences[i].text);
 	r->has_shown_differences = true;
 	if (s->faults > 0 && !r->accepts_loss && !backup_is_damaged(s))
-		return backup_fail(s, HINT_ABSENCE, "the point is incomplete, first in %.*s-%d: %s",
+		return backup_fail(s, HINT_ABSENCE, "the restore point is incomplete, first in %.*s-%d: %s",
 				   s->first_faults->topic.len, s->first_faults->topic.p, s->first_faults->partition,
 				   s->first_faults->message);
 	if (s->faults > 0 && !r->accepts_loss)

@@ -102,7 +102,8 @@ static bool check_broker(struct backup_restore *r, const struct describe_log_dir
 				       &response);
 
 	if (err != OK || response.error_code != KAFKA_NONE)
-		return restore_fail_call(s, STR("asking for the brokers' room"), err, response.error_code, STR_NULL);
+		return restore_fail_call(s, STR("checking the brokers' free space"), err, response.error_code,
+					 STR_NULL);
 	if (response.results_n < 1 || response.results[0].usable_bytes < 0)
 		return true;
 	int64_t needed = estimate_bytes(restore_selected_topic(r), share, &response.results[0]);
@@ -110,8 +111,8 @@ static bool check_broker(struct backup_restore *r, const struct describe_log_dir
 
 	if (needed > spare)
 		restore_add_obstacle(r, "too_little_room",
-				     "Broker %d needs about %lld MiB for the restored topic beside the present one, "
-				     "and can spare %lld MiB. Grow its volume, or delete other records.",
+				     "Broker %d needs about %lld MiB for the restored topic in addition to the "
+				     "current one, and can spare %lld MiB. Grow its volume, or delete other records.",
 				     (int)broker, (long long)((needed + MIB - 1) / MIB),
 				     (long long)(max(spare, 0) / MIB));
 	return true;
@@ -159,7 +160,7 @@ static void compare_setting(struct backup_restore *r,
 	if (then.len < 0 && now->config_source != META_TOPIC)
 		return;
 	if (then.len < 0)
-		then = STR("the default that it had");
+		then = STR("its earlier default");
 	if (!str_eq(then, value))
 		restore_add_difference(r, "setting_changes", "%.*s goes from %.*s back to %.*s.", now->name.len,
 				       now->name.p, min(value.len, 200), value.p, min(then.len, 200), then.p);

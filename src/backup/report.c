@@ -116,7 +116,7 @@ static void add_findings(const struct backup_restore *r, bool is_stored, struct 
 	report->differences = allocate(arena, r->differences_n + 1, sizeof *report->differences);
 	if (first > 0)
 		report->differences[report->differences_n++] = (struct restore_report_difference){
-			STR("more"), STR("There are more differences than these. --dry-run lists all.")
+			STR("more"), STR("There are more differences. --dry-run lists them all.")
 		};
 	for (uint32_t i = first; i < r->differences_n; i++)
 		report->differences[report->differences_n++] = (struct restore_report_difference){

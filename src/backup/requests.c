@@ -7,7 +7,7 @@
 
 #define OFFSET_COMMIT_VERSION 8
 #define OFFSET_FETCH_VERSION 5
-#define HINT_AGAIN "Run the command again: it goes on where it has stopped."
+#define HINT_AGAIN "Run the command again: it resumes where it stopped."
 
 bool restore_is_passing(int16_t code)
 {
@@ -74,7 +74,7 @@ bool restore_send_step(struct backup_source *s, const struct restore_backup_requ
 		return true;
 	(void)restore_fail_call(s, request->name, err, response.error_code, response.error_message);
 	if (err == OK && response.error_code == KAFKA_TOPIC_ALREADY_EXISTS)
-		s->hint = "Delete the topic that is in the way, or use --topic NAME --as NEW.";
+		s->hint = "Delete the existing topic, or use --topic NAME --as NEW.";
 	return false;
 }
 
@@ -121,7 +121,7 @@ static bool commit(struct backup_source *s, const char *group, offsets_call *cal
 		if (err == OK && (code == KAFKA_UNKNOWN_MEMBER_ID || code == KAFKA_ILLEGAL_GENERATION ||
 				  code == KAFKA_NON_EMPTY_GROUP))
 			return backup_fail(s, "Stop its consumers, and run the command again.",
-					   "group %.300s has members, so its offsets cannot be set", group);
+					   "group %.300s has active members, so its offsets cannot be set", group);
 		if (err != OK || !restore_is_passing(code) || restore_is_late(s, end_ms))
 			return restore_fail_call(s, str_of(group), err, code, STR_NULL);
 		backup_sleep(s, RETRY_MS);

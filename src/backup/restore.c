@@ -155,16 +155,17 @@ static bool await_store(struct backup_source *s, uint64_t old_counter)
 		if (state.owns_store)
 			break;
 		if (s->port->now_ms(s->port->ctx) > end_ms)
-			return backup_fail(s, "`moldau health` says whether the brokers can write to their store.",
-					   "no broker has claimed the store in time");
-		backup_progress(s, "taking the store over");
+			return backup_fail(s, "`moldau health` shows whether the brokers can write to the backup "
+					      "store.",
+					   "no broker has claimed the backup store in time");
+		backup_progress(s, "taking over the backup store");
 		backup_sleep(s, RETRY_MS);
 	}
 	if (!backup_read_claims(s, &newest))
 		return false;
 	if (newest.version <= old_counter && old_counter != UINT64_MAX)
-		return backup_fail(s, "Make a new cluster with this command's store settings.",
-				   "the brokers have another store, or another rsm.config.key.prefix");
+		return backup_fail(s, "Create a new cluster with the same backup store settings as this command.",
+				   "the brokers use a different backup store or rsm.config.key.prefix");
 	return true;
 }
 
@@ -246,10 +247,12 @@ bool restore_await_last_point(struct backup_source *s, const char *topic)
 		if (!waits)
 			return true;
 		if (restore_is_late(s, end_ms))
-			return backup_fail(s, "`moldau backup status` says what the backup waits for. Then try again.",
-					   "the last records of the deleted topic %.300s are not in the store yet",
+			return backup_fail(s, "`moldau backup status` shows what the backup is waiting for. Then try "
+					      "again.",
+					   "the last records of the deleted topic %.300s are not in the backup store "
+					   "yet",
 					   topic);
-		backup_progress(s, "waiting until the last records of %.300s are in the store", topic);
+		backup_progress(s, "waiting until the last records of %.300s are in the backup store", topic);
 		backup_sleep(s, RETRY_MS);
 	}
 }
@@ -346,7 +349,8 @@ bool backup_restore(struct backup_restore *r)
 	if (r->has_begun && !state.is_restoring)
 		return add_users(r, &state);
 	if (!r->has_begun && !state.is_empty)
-		return backup_fail(s, "Make a new one, and keep clients away from it. --topic restores one topic.",
+		return backup_fail(s, "Create a new cluster, and do not let clients connect to it yet. To restore "
+				      "one topic, use --topic.",
 				   "the cluster is not new: it has or had topics");
 	return restore_cluster(r);
 }

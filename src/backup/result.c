@@ -6,13 +6,15 @@
 
 #define ERROR_LASTS_MS 12000		/* longer than the pause after which a leader tries again */
 #define HINT_DOWNLOAD \
-	"Brokers go on trying; each needs the backup's store. Run the command again when the cause is removed, or " \
-	"with --accept-loss."
-#define HINT_GROUP "Stop or delete that group. With --accept-loss, the topic is restored without its position."
-#define HINT_OTHER "Run it as before to finish it, or delete the topic to cancel it."
+	"The brokers keep retrying; each needs access to the backup store. Fix the cause and run the command again, " \
+	"or run it with --accept-loss."
+#define HINT_GROUP "Stop or delete that group. With --accept-loss, the topic is restored without the group's " \
+		   "committed offsets."
+#define HINT_OTHER "Repeat that restore with its original options to finish it, or delete the topic to cancel it."
 
-static const struct describe_backup_response_download *find_download(const struct describe_backup_response *state,
-								     struct str name)
+static const struct describe_backup_response_download *
+find_download(const struct describe_backup_response *state,
+	      struct str name)
 {
 	for (int32_t i = 0; i < state->downloads_n; i++)
 		if (str_eq(state->downloads[i].topic, name))
@@ -107,7 +109,7 @@ bool restore_commit_offsets(struct backup_restore *r)
 			r->source.hint = HINT_GROUP;
 			return false;
 		}
-		restore_add_difference(r, "offsets_not_set", "%.400s. `moldau groups reset` sets them.",
+		restore_add_difference(r, "offsets_not_set", "%.400s. Set the offsets with `moldau groups reset`.",
 				       r->source.error);
 		r->offsets.v[first].is_refused = true;
 		r->groups--;
@@ -150,7 +152,7 @@ bool restore_release_positions(struct backup_restore *r)
 static bool review_download(struct backup_restore *r, const struct describe_backup_response_download *d)
 {
 	if (d->is_done && d->offsets_lost > 0)
-		restore_add_difference(r, "records_missing", "%.*s lacks the records of %lld offsets.", d->topic.len,
+		restore_add_difference(r, "records_missing", "%.*s is missing up to %lld records.", d->topic.len,
 				       d->topic.p, (long long)d->offsets_lost);
 	if (d->error.len <= 0)
 		return false;
@@ -249,7 +251,7 @@ static int32_t review_downloads(struct backup_restore *r, const struct describe_
 		offsets += d->offsets_left;
 		*ret_failing += review_download(r, d);
 	}
-	backup_progress(&r->source, "downloading: %d topics and %lld offsets are left", left, (long long)offsets);
+	backup_progress(&r->source, "downloading: %d topics and up to %lld records are left", left, (long long)offsets);
 	return left;
 }
 

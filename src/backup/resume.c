@@ -4,9 +4,11 @@
 #include "backup/steps.h"
 #include "base/minmax.h"
 
-#define HINT_TOPIC "Run it as before to finish it, or delete the topic to cancel it."
-#define HINT_CLUSTER "Run it as before to finish it. Another point needs another new cluster."
-#define HINT_FINISHED "Another point needs another new cluster. --topic with --as restores one topic beside the others."
+#define HINT_TOPIC "Repeat that restore with its original options to finish it, or delete the topic to cancel it."
+#define HINT_CLUSTER "Repeat that restore with its original options to finish it. A different restore point needs a " \
+		     "new cluster."
+#define HINT_FINISHED "A different restore point needs a new cluster. To restore one topic under a new name, use " \
+		      "--topic with --as."
 
 struct earlier_run {
 	struct tier_name point;		/* zero: it has recorded none */
@@ -44,7 +46,8 @@ static bool follow(struct backup_restore *r, const struct earlier_run *earlier)
 	if (tier_name_eq(s->name, earlier->point) && until_ms == earlier->until_ms)
 		return true;
 	/* Going on would report the point that is asked for now, and leave the records of the other one. */
-	return backup_fail(s, earlier->hint, "an earlier run has asked for another time%s%s; its point is --at %lld",
+	return backup_fail(s, earlier->hint, "an earlier run asked for a different time%s%s; its restore point is "
+					     "--at %lld",
 			   option[0] ? ", with " : "", option, (long long)backup_name_time_ms(earlier->point));
 }
 

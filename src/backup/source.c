@@ -18,7 +18,7 @@
 #define PAGE 100
 #define PARTITIONS_MAX 1000000
 #define RENEWAL_MS_MAX 600000
-#define HINT_STORE "`moldau tier check` tries the store."
+#define HINT_STORE "`moldau tier check` tests access to the backup store."
 #define HINT_VERSIONS "Allow the brokers s3:ListBucketVersions."
 #define HINT_NEWER "Use the release that wrote the backup, or a later one."
 
@@ -189,7 +189,7 @@ bool backup_watch_claims(struct backup_source *s, struct tier_name newest, int64
 			return false;
 		if (now.version > 0 && tier_judge_claim(&known, now) == TIER_CLAIM_FOREIGN)
 			return backup_fail(s,
-					   "Stop it first. For a second cluster beside it, use `moldau restore "
+					   "Stop it first. To run a second cluster alongside it, use `moldau restore "
 					   "--clone`.",
 					   "the cluster that made this backup is still running");
 		if (left_ms <= 0)
@@ -245,7 +245,8 @@ static int list_snapshots(struct backup_source *s, struct lane *lane)
 		s->snapshots.v[s->snapshots.n] = found->v[s->snapshots.n];
 	if (found->n > 0)
 		return OK;
-	(void)snprintf(lane->cursor.message, sizeof lane->cursor.message, "the store has no backup with this id");
+	(void)snprintf(lane->cursor.message, sizeof lane->cursor.message,
+		       "the backup store contains no backup with this id");
 	return lane->err = E_NOENT;
 }
 
@@ -352,9 +353,10 @@ bool backup_load_snapshot(struct backup_source *s, struct tier_name name)
 	if (!ok)
 		(void)lane_fail(s, &lane);
 	if (lane.err == E_CRC || lane.err == E_BAD)
-		s->hint = "It has the metadata. Put it back, or move it away, and the one before it counts.";
+		s->hint = "That object contains the metadata. Put back an intact copy, or move it elsewhere to use "
+			  "the previous one.";
 	if (lane.err == E_NOENT && s->snapshots.n > 0)
-		s->hint = "`moldau backup points` lists those that it has.";
+		s->hint = "`moldau backup points` lists the available restore points.";
 	backup_cursor_release(&lane.cursor);
 	return ok;
 }
@@ -611,9 +613,9 @@ bool backup_decrypt_users(struct backup_source *s, const char *key, struct backu
 	buf_release(&plain);
 	if (!ok)
 		return backup_fail(s,
-				   "Give the original's key, or none to do without the users. `moldau hosts rotate` "
-				   "keeps earlier keys as DIR/backup.key.1 and so on; add --config DIR/store.conf to "
-				   "try those.",
+				   "Use the original cluster's key, or no key to restore without users. `moldau "
+				   "hosts rotate` keeps earlier keys as DIR/backup.key.1 and so on; add --config "
+				   "DIR/store.conf to try those.",
 				   "backup.secrets.key is not the key of this backup");
 	return true;
 }
@@ -765,7 +767,7 @@ static int find_missing_object(struct lane *lane)
 		return OK;
 	backup_key_format(&c->backup_id, &(struct tier_key){ c->topic_id, c->partition, TIER_SEGMENT,
 							     backup_piece_entry(piece).name }, key);
-	(void)snprintf(c->message, sizeof c->message, "the object %s with offsets %lld to %lld is missing or cut short",
+	(void)snprintf(c->message, sizeof c->message, "the object %s with offsets %lld to %lld is missing or truncated",
 		       key, (long long)piece->start, (long long)piece->end - 1);
 	return E_NOENT;
 }
@@ -904,7 +906,8 @@ static void read_entries(struct backup_source *s, struct source_topic *t)
 			};
 		/* A lack of offsets skips nothing, and the differences name it. */
 		if (!e || (e->random == 0 && e->as_of_ms != 0 && !meta_topic_internal(t->stored.name)))
-			note_absence(s, t, p, "its first backup had not ended, so the point has none of its records");
+			note_absence(s, t, p, "its first backup had not finished, so the restore point contains none "
+					      "of its records");
 	}
 }
 

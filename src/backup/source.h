@@ -73,7 +73,8 @@ struct backup_fault {
 };
 
 #define BACKUP_LOSSES_NAMED 10		/* each costs a search of the points */
-#define BACKUP_LOSS_FORMAT "%.*s-%d had lost records before this point. The last point before the loss is --at %lld."
+#define BACKUP_LOSS_FORMAT "%.*s-%d had lost records before this restore point. The last one before the loss is --at " \
+			   "%lld."
 
 struct backup_loss {			/* of a partition's records, before the loaded point */
 	struct str topic;

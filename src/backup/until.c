@@ -73,8 +73,10 @@ static bool check_next_point(struct backup_source *s, struct tier_name then)
 	if (!ok)
 		(void)backup_fail(s, next.hint, "%s", next.error);
 	else if (restore_misses_point(then, &next.snapshot))
-		ok = backup_fail(s, "Put the point back, or choose one with --at. --accept-loss restores what is left.",
-				 "the store has lost a restore point of that time, so --until may leave records out");
+		ok = backup_fail(s, "Put the restore point back, or choose another with --at. --accept-loss restores "
+				    "what is left.",
+				 "the backup store has lost a restore point of that time, so --until may leave "
+				 "records out");
 	backup_source_release(&next);
 	return ok;
 }

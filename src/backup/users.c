@@ -116,14 +116,14 @@ static bool ask_brokers(struct backup_restore *r, const struct present_topic *pr
 	*survey = next;
 	if (err == OK && response.error_code == KAFKA_NONE)
 		return true;
-	return restore_fail_call(s, STR("asking who uses the topic"), err, response.error_code, STR_NULL);
+	return restore_fail_call(s, STR("looking up the topic's clients"), err, response.error_code, STR_NULL);
 }
 
 /* Waits before the next survey. False: the time is over. */
 static bool pause_survey(struct backup_source *s, int64_t began_ms, const char *awaited)
 {
 	if (restore_is_late(s, began_ms + SURVEY_MS)) {
-		(void)backup_fail(s, "`moldau health` says what the cluster lacks.", "%s", awaited);
+		(void)backup_fail(s, "`moldau health` shows the cluster's problems.", "%s", awaited);
 		s->failure = FAILURE_TRANSIENT;
 		return false;
 	}
@@ -141,7 +141,7 @@ static bool survey_all(struct backup_restore *r, const struct present_topic *pre
 			return false;
 		if (survey->is_complete && (survey->is_closing || !needs_closing))
 			return true;
-	} while (pause_survey(&r->source, began_ms, "not all coordinators of groups and transactions are at work"));
+	} while (pause_survey(&r->source, began_ms, "some group or transaction coordinators are not available"));
 	return false;
 }
 
@@ -180,8 +180,8 @@ static void note_transactions(struct backup_restore *r, const struct survey *sur
 {
 	if (has_transactions(survey))
 		restore_add_obstacle(r, "open_transactions",
-				     "Open transactions have records or offsets of the topic. Stop their producers, "
-				     "and wait until `moldau transactions list` shows none as Ongoing.");
+				     "Open transactions include records or offsets of the topic. Stop their "
+				     "producers, and wait until `moldau transactions list` shows none as Ongoing.");
 }
 
 bool restore_collect_users(struct backup_restore *r, const struct present_topic *present)
@@ -272,7 +272,7 @@ static bool await_transactions(struct backup_restore *r, const struct present_to
 		}
 		if (is_late)
 			abort_transactions(s, survey);
-		if (!pause_survey(s, began_ms, "the topic's transactions do not end"))
+		if (!pause_survey(s, began_ms, "the topic still has open transactions"))
 			return false;
 		if (!survey_all(r, present, true, survey))
 			return false;

@@ -68,7 +68,7 @@ static int check_get(struct checker *c)
 
 	if (err == OK && memcmp(c->got, c->body + RANGE_START, RANGE_BYTES) != 0)
 		return store_fail(&c->op, E_IO, "The store must return the bytes of an object unchanged.",
-				  "%s has other bytes than were written", c->key);
+				  "%s differs from what was written", c->key);
 	return err;
 }
 

@@ -98,7 +98,7 @@ static void on_listed(struct store_op *op, int err)
 		struct text message = text_open(purge->message, sizeof purge->message);
 
 		text_add(&message, "the store still lists objects that were deleted");
-		purge->hint = "It is tried again. If this lasts, see whether something else writes there.";
+		purge->hint = "The deletion is retried. If this persists, check whether something else writes there.";
 		purge->err = E_AGAIN;
 	}
 	purge->next = 0;

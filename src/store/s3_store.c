@@ -158,11 +158,11 @@ static int judge_broken_transfer(struct attempt *a, enum transfer_result result)
 	const char *hint = NULL;
 
 	if (result == TRANSFER_UNTRUSTED)
-		hint = "Name the store's authority in " S3 "ca.file. If the bucket's name has a dot, set " S3
+		hint = "Set the object store's CA certificate in " S3 "ca.file. If the bucket's name has a dot, set " S3
 		       "path.style.access.enabled=true.";
 	else if (result == TRANSFER_UNREACHABLE || (result == TRANSFER_STALLED && a->transfer.status == 0))
 		hint = a->store->settings.path_style ? HINT_REACH :
-		       HINT_REACH " If BUCKET.HOST is no name of it, set " S3 "path.style.access.enabled=true.";
+		       HINT_REACH " If BUCKET.HOST does not resolve, set " S3 "path.style.access.enabled=true.";
 	a->retriable = result != TRANSFER_UNTRUSTED;
 	return fail(a, result == TRANSFER_STALLED ? E_TIMEOUT : E_IO, hint, a->transfer.error);
 }

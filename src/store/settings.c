@@ -161,14 +161,14 @@ static int read_credentials(const struct conf *conf, struct store_settings *s, c
 	s->token_file = get(conf, "rsm.config.storage.aws.web.identity.token.file");
 	s->role_arn = get(conf, "rsm.config.storage.aws.role.arn");
 	if (!s->key_id != !s->secret)
-		return refuse(err, AWS "access.key.id and " AWS "secret.access.key go together");
+		return refuse(err, AWS "access.key.id and " AWS "secret.access.key must be set together");
 	if (s->key_id && (!store_is_credential(str_of(s->key_id)) || strlen(s->key_id) >= STORE_CREDENTIAL_BYTES ||
 			  strlen(s->secret) >= STORE_CREDENTIAL_BYTES))
 		return refuse(err, AWS "access.key.id must be printable ASCII without spaces, and it and its secret "
 			      "must have at most 255 bytes");
 	if (!s->token_file != !s->role_arn || !s->token_file != !sts)
 		return refuse(err, AWS "web.identity.token.file, " AWS "role.arn and " AWS
-			      "sts.endpoint.url go together");
+				       "sts.endpoint.url must be set together");
 	if (sts && !store_endpoint_parse(sts, &s->sts))
 		return refuse(err, AWS "sts.endpoint.url must be https://HOST[:PORT] or http://HOST[:PORT]");
 	if (read_credential_agents(conf, s, err) != OK)
@@ -202,7 +202,7 @@ int store_settings_read(const struct conf *conf, struct store_settings *ret, cha
 	if (key && strlen(key) < SECRETS_KEY_LENGTH_MIN)
 		return refuse(err, "backup.secrets.key needs at least 32 characters; `openssl rand -hex 32` makes one");
 	if (source && !store_prefix_parse(source, ret->prefix))
-		return refuse(err, "backup.source.key.prefix must be like an rsm.config.key.prefix");
+		return refuse(err, "backup.source.key.prefix must have the same format as rsm.config.key.prefix");
 	if (!store_prefix_parse(conf_str(conf, "rsm.config.key.prefix"), ret->prefix))
 		return refuse(err, "rsm.config.key.prefix must be at most 200 bytes of names separated by single "
 			      "slashes; a name has letters, digits, '.', '_' and '-', and does not begin with a dot");

@@ -10,6 +10,7 @@
 #include "tools/command.h"
 #include "wire/batch.h"
 #include "wire/kafka_error.h"
+#include "tools/suggest.h"
 
 /* options: moldau-backup.1 */
 static const struct cli_option options[] = {
@@ -80,17 +81,20 @@ static void print_point(const struct describe_backup_response *r)
 	char time[BACKUP_TIME_BYTES], room[32];
 
 	if (r->point_ms > 0)
-		printf("The newest restore point is of %s%s.\n", backup_time(r->point_ms, time),
+		printf("The newest restore point is from %s%s.\n", backup_time(r->point_ms, time),
 		       r->is_exact ? "" : ", and is not exact");
 	if (r->age_ms >= 0)
-		printf("The store has everything up to %s ago.%s\n", backup_duration(r->age_ms, room),
-		       r->is_behind ? " That is too long; see `moldau health`." : "");
+		suggest_line(stdout, "The backup contains all records written until %s ago.%s",
+			     backup_duration(r->age_ms, room),
+			     r->is_behind ? " That is too long; see `moldau health`." : "");
 	else
-		puts("No complete point is known, so nothing is known to be in the store.");
+		puts("No complete restore point is known, so no records are known to be backed up.");
 	if (r->locked_until_ms > 0)
-		printf("Object Lock protects the newest point until %s.\n", backup_time(r->locked_until_ms, time));
+		printf("Object Lock protects the newest restore point until %s.\n",
+		       backup_time(r->locked_until_ms, time));
 	if (r->oldest.len > 0)
-		printable_line(stdout, "The next complete point waits for %.*s.", (int)r->oldest.len, r->oldest.p);
+		printable_line(stdout, "The next complete restore point waits for %.*s.",
+			       (int)r->oldest.len, r->oldest.p);
 }
 
 static void print_status(const struct describe_backup_response *r)
@@ -106,7 +110,7 @@ static void print_status(const struct describe_backup_response *r)
 		print_point(r);
 	}
 	if (r->is_restoring || r->downloads_n > 0)
-		printf("A restore is not finished. Topics that are left: %d.\n", (int)r->downloads_n);
+		printf("A restore is not finished. Topics remaining: %d.\n", (int)r->downloads_n);
 	for (const struct describe_backup_response_deleted_topic *t = r->deleted_topics;
 	     t < array_end(r->deleted_topics, r->deleted_topics_n); t++) {
 		/* `moldau hosts apply` creates and deletes these. A user would take them for a loss. */
@@ -115,7 +119,7 @@ static void print_status(const struct describe_backup_response *r)
 		printable_line(stdout, "%.*s was deleted %s ago, and its backup stays for another %s.%s",
 			       (int)t->name.len, t->name.p, backup_duration(backup_wall_ms() - t->deleted_ms, room),
 			       backup_duration(r->retention_ms - (backup_wall_ms() - t->deleted_ms), more),
-			       t->awaits_point ? " Its last records are not in the store yet." : "");
+			       t->awaits_point ? " Its last records are not in the backup store yet." : "");
 	}
 	for (int32_t i = 0; i < r->remains_n; i++)
 		if (r->remains[i].state == REMAINS_DISCARDED)
@@ -183,9 +187,9 @@ static void print_points(const struct cli *c, const struct list_restore_points_r
 	}
 	cli_table_print(table, stdout);
 	if (r->points_n == 0 && cli_has(c, "topic"))
-		puts("No point has that topic.");
+		puts("No restore point contains that topic.");
 	else if (r->points_n == 0)
-		puts("The backup has only its newest state.");
+		puts("The backup has no restore points, only its newest state.");
 }
 
 static struct str read_topic_option(const struct cli *c)
@@ -283,7 +287,8 @@ static bool read_backup(struct backup_session *session, struct verification *v)
 		v->partitions += t->is_selected ? (uint32_t)t->stored.partitions : 0;
 	}
 	if (only && v->partitions == 0)
-		return backup_fail(s, "`moldau restore --dry-run` lists what it has.", "the backup has no topic %.300s",
+		return backup_fail(s, "`moldau restore --dry-run` lists the backup's topics.",
+				   "the backup has no topic %.300s",
 				   only);
 	buf_init(&v->keys, BACKUP_ARENA_MAX);
 	if (backup_has_lock_rule(s))
@@ -317,11 +322,12 @@ static const char *describe_state(const struct backup_source *s)
 static void print_verification(const struct verification *v)
 {
 	const struct backup_source *s = &v->source;
+	const char *state = backup_is_damaged(s) || s->faults > 0 ? describe_state(s) : "intact";
 	char time[BACKUP_TIME_BYTES];
 
 	printf("The %s of %s is %s: %llu records in %u partitions were read.\n",
-	       backup_is_point(s) ? "point" : "backup", backup_time(s->snapshot.time_ms, time),
-	       describe_state(s), (unsigned long long)v->records, v->partitions);
+	       backup_is_point(s) ? "restore point" : "backup", backup_time(s->snapshot.time_ms, time),
+	       state, (unsigned long long)v->records, v->partitions);
 	if (s->snapshot.is_partly_exact)
 		puts("It is exact, except for some partitions that are older.");
 	else if (backup_is_point(s) && !backup_is_exact(s))
@@ -329,7 +335,7 @@ static void print_verification(const struct verification *v)
 	if (v->locked_until_ms > backup_wall_ms())
 		printf("Object Lock protects all of it until %s.\n", backup_time(v->locked_until_ms, time));
 	else if (s->keys && !v->has_unknown_locks)
-		puts("Object Lock does not protect all of it: some of its objects can be deleted for good.");
+		puts("Object Lock does not protect all of it: some of its objects can be deleted permanently.");
 	shortfall_print_earlier_losses(v->earlier_losses);
 	shortfall_print_age(s->complete_ms);
 	shortfall_print_newer_records(v->newer_records);
@@ -411,7 +417,7 @@ static bool delete_objects(struct backup_session *session, struct backup_source 
 	if (d->err != OK)
 		return backup_fail(s, d->purge.hint, "%s", d->purge.message);
 	if (d->purge.deleted == 0 && !d->purge.has_old_versions)
-		return backup_fail(s, NULL, "the store has no backup with this id");
+		return backup_fail(s, NULL, "the backup store contains no backup with this id");
 	return true;
 }
 
@@ -467,9 +473,10 @@ static int undelete_objects(struct backup_session *session)
 					 (json_int_t)reverted),
 			       JSON_INDENT(2));
 	else
-		printf("Delete markers that were removed: %llu. Overwritten objects that are back: %llu. Check the "
-		       "result with `moldau backup verify`.\n",
-		       (unsigned long long)removed, (unsigned long long)reverted);
+		suggest_line(stdout,
+			     "Delete markers removed: %llu. Overwritten objects recovered: %llu. Check the result with "
+			     "`moldau backup verify`.",
+			     (unsigned long long)removed, (unsigned long long)reverted);
 	return CLI_OK;
 }
 
@@ -518,21 +525,25 @@ static int run_backup_command(const struct cli *c)
 	if (c->verb == VERB_DELETE && cli_has(c, "topic") == cli_has(c, "from"))
 		return admin_command_usage("delete needs either --topic NAME or --from ID", NULL);
 	if (cli_has(c, "erase") && (c->verb != VERB_DELETE || !cli_has(c, "topic")))
-		return admin_command_usage("--erase is for delete --topic NAME", NULL);
+		return admin_command_usage("--erase works only with delete --topic NAME", NULL);
 	if ((cli_has(c, "dry-run") || cli_has(c, "yes")) && !cli_has(c, "erase"))
 		return admin_command_usage("--dry-run and --yes need --erase", NULL);
 	if (cli_has(c, "at") && (c->verb != VERB_VERIFY || cli_time(c, "at", 1) <= 0))
-		return admin_command_usage("--at is for verify, and takes a time after 1970", NULL);
+		return admin_command_usage("--at works only with verify, and needs a time after 1970", NULL);
 	if (cli_has(c, "since") != (c->verb == VERB_UNDELETE) || cli_time(c, "since", 1) <= 0)
-		return admin_command_usage("undelete, and nothing else, takes --since with a time after 1970", NULL);
+		return admin_command_usage("undelete needs --since with a time after 1970, and no other subcommand "
+					   "accepts --since",
+					   NULL);
 	if (c->verb == VERB_METADATA && (cli_has(c, "bootstrap") || cli_has(c, "cluster")))
-		return admin_command_usage("metadata asks the quorum, which --quorum or --profile names", NULL);
+		return admin_command_usage("metadata connects to the quorum, not to a broker; use --quorum or "
+					   "--profile",
+					   NULL);
 	if (c->verb == VERB_VERIFY && cli_has(c, "cluster") && !backup_names_store(c))
 		return admin_command_usage("for a managed cluster, run `moldau clusters verify-backup NAME`", NULL);
 	if (c->verb == VERB_METADATA)
 		return backup_metadata(c);
 	if (c->verb == VERB_STATUS && cli_has(c, "from"))
-		return admin_command_usage("status asks a cluster, and takes no --from", NULL);
+		return admin_command_usage("status queries a running cluster, and does not accept --from", NULL);
 	if (c->verb == VERB_RESTORES)
 		return restore_list_operations(c);
 	if (c->verb == VERB_POINTS && !backup_names_store(c))

@@ -229,7 +229,7 @@ static bool revert_overwritten(struct undeletion *u)
 		is_listed = run_request(s, &u->list) == OK;
 		for (uint32_t i = 0; is_listed && i < u->list.markers.ret_n; i++)
 			note_version(u, &u->list.markers.v[i]);
-		backup_progress(s, "brought back %llu overwritten objects", (unsigned long long)u->reverted);
+		backup_progress(s, "recovered %llu overwritten objects", (unsigned long long)u->reverted);
 	} while (is_listed && u->err == OK && u->list.markers.after[0]);
 	if (is_listed)
 		revert_if_overwritten(u);

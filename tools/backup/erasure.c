@@ -11,6 +11,7 @@
 #include "tools/admin/admin_command.h"
 #include "tools/admin/cluster_admin.h"
 #include "wire/kafka_error.h"
+#include "tools/suggest.h"
 
 #define WHAT "cannot delete the backup"
 #define POLL_MS 300
@@ -31,13 +32,13 @@ enum erasure_state {
 static const struct {
 	const char *name, *text;
 } states[] = {
-	[ERASURE_KEPT] = { "kept", "they stay in the store" },
+	[ERASURE_KEPT] = { "kept", "they remain in the backup store" },
 	[ERASURE_WAITING] = { "waiting", "the cluster first makes a restore point of what remains" },
 	[ERASURE_REMOVING] = { "removing", "the cluster is removing their objects" },
 	[ERASURE_UNCHECKED] = { "unchecked", "the cluster will remove them, but this broker cannot confirm that" },
 	[ERASURE_VERSIONED] = { "versioned", "the bucket keeps old versions until a lifecycle rule expires them" },
 	[ERASURE_LOCKED] = { "locked", "their objects are deleted, but Object Lock keeps the versions for now" },
-	[ERASURE_SHARED] = { "shared", "their objects are gone, but another deleted topic may have them too" },
+	[ERASURE_SHARED] = { "shared", "their objects are gone, but another deleted topic may hold the records too" },
 	[ERASURE_DONE] = { "erased", "" },
 };
 
@@ -79,8 +80,8 @@ static int send_deletion(struct erasure *e, const struct delete_backup_request *
 	if (status != CLI_OK || ret->error_code == KAFKA_NONE)
 		return status;
 	if (ret->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
-		return kc_refused_because(WHAT, ret->error_code, "the backup has no deleted topic of this name",
-					  "\"moldau backup status\" lists the deleted topics that have a backup");
+		return kc_refused_because(WHAT, ret->error_code, "the backup has no deleted topic with this name",
+					  "`moldau backup status` lists the deleted topics that have a backup");
 	return kc_refused(WHAT, ret->error_code, ret->error_message);
 }
 
@@ -184,19 +185,20 @@ static void print_result(const struct erasure *e)
 	}
 	relatives_print(&e->relatives);
 	if (e->state == ERASURE_DONE) {
-		printable_line(stdout, "The records of the deleted topic %s are erased from the store.", e->topic);
+		printable_line(stdout, "The records of the deleted topic %s are erased from the backup store.",
+			       e->topic);
 		return;
 	}
 	printable_line(stdout, "The records of %s are not erased yet: %s.", e->topic, states[e->state].text);
 	if (is_under_way(e))
-		puts("The erasure goes on without this command. With --erase, the command waits for its end.");
+		puts("The erasure continues in the background. With --erase, the command waits until it is done.");
 	if (!e->kept_under[0])
 		return;
 	printable_line(stdout, "Because of a rollback, they are also part of the backup of %s.", e->kept_under);
 	if (kc_version(e->k, KAFKA_DELETE_BACKUP, ONLY_ID_VERSION) == ONLY_ID_VERSION)
 		puts("To erase them, with the restore points from before the rollback, add --erase.");
 	else
-		printable_line(stdout, "To erase them, run `moldau backup delete --topic %s`.", e->kept_under);
+		suggest_line(stdout, "To erase them, run `moldau backup delete --topic %s`.", e->kept_under);
 }
 
 /* ---- without --erase ---- */
@@ -240,7 +242,7 @@ static int find_targets(struct erasure *e)
 	}
 	if (e->targets_n > 0)
 		return CLI_OK;
-	return backup_print_error(WHAT, STR("the backup has no deleted topic of this name"),
+	return backup_print_error(WHAT, STR("the backup has no deleted topic with this name"),
 				  STR("If the topic exists, delete it first with `moldau topics delete`."));
 }
 
@@ -260,7 +262,7 @@ static int announce_lost_points(struct erasure *e, const struct target *t)
 
 	if (status != CLI_OK)
 		return status;
-	printable_line(out, "This erases all records of the deleted topic %s from the store.", t->name);
+	printable_line(out, "This erases all records of the deleted topic %s from the backup store.", t->name);
 	if (r.points_n <= 0)
 		return CLI_OK;
 	int64_t first_ms = r.points[0].time_ms, last_ms = r.points[r.points_n - 1].time_ms;

@@ -96,7 +96,7 @@ static bool ask_backup(struct kc *k, const char *name, json_t *topics)
 	if (err != OK || response.report.len <= 0 ||
 	    wire_decode(&wire_restore_report, 0, response.report.p, (size_t)response.report.len, kc_arena(k),
 			&report) != OK) {
-		printable_line(stderr, "Warning: the backup has not said where %s had ended.", name);
+		printable_line(stderr, "Warning: the backup did not provide the end offsets of %s.", name);
 		return err == OK;
 	}
 	for (int32_t i = 0; i < report.topics_n; i++)
@@ -157,7 +157,7 @@ static void report_partition(const struct cli *c, json_t *lost, bool has_floor)
 			       partition, end);
 		json_object_del(lost, "next_offset");
 	} else if (!cli_json(c)) {
-		printable_line(stdout, "%s-%d gives new records no offset below %lld", topic, partition, end);
+		printable_line(stdout, "%s-%d assigns new records offsets of at least %lld", topic, partition, end);
 	}
 }
 

@@ -148,14 +148,14 @@ static int download_copy(struct download *d)
 
 	for (int i = 0; (err = download_from(d, q->address[i % q->n])) != OK; i++) {
 		if (err == E_PERM) {
-			cli_error("the quorum refuses to give a copy",
-				  "it has secrets, and this certificate may only read",
+			cli_error("the quorum refuses to provide a copy",
+				  "the metadata contains secrets, and this certificate has read-only access",
 				  "Use a certificate that client-subjects names, such as a broker's.");
 			return CLI_FAILED;
 		}
 		if (i + 1 >= q->n && clock_os()->mono_us(clock_os()) >= end_us) {
-			cli_error("no node of the quorum has given a copy", err_text(err),
-				  "The quorum needs a leader; see \"moldau quorum status\". Without TLS, it admits "
+			cli_error("no node of the quorum provided a copy", err_text(err),
+				  "The quorum needs a leader; see `moldau quorum status`. Without TLS, it admits "
 				  "only root and the user that runs it.");
 			return CLI_UNREACHABLE;
 		}
@@ -179,7 +179,8 @@ static int write_copy(const struct cli *c, const char *path, const struct buf *c
 					 (json_int_t)copy->len),
 			       JSON_INDENT(2));
 	else
-		printable_line(stdout, "%s has the metadata of cluster %.*s. It has secrets, so keep it from others.",
+		printable_line(stdout, "%s contains the metadata of cluster %.*s. It includes secrets, so keep the "
+				       "file private.",
 			       path, UUID_TEXT, cluster_id);
 	return CLI_OK;
 }

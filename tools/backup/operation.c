@@ -49,15 +49,15 @@ static int call(struct kc *k, int16_t key, const void *request, void *response, 
 	arena_reset(kc_arena(k));
 	int err = kc_route(k, &route, KC_RETRY, key, 0, request, response, ret_code);
 
-	return err == OK ? CLI_OK : kc_fail(k, "cannot ask about the restore", err);
+	return err == OK ? CLI_OK : kc_fail(k, "cannot get the restore's status", err);
 }
 
 static int print_refusal(const char *what, int16_t code, struct str message)
 {
 	if (code == KAFKA_REASSIGNMENT_IN_PROGRESS)
 		return backup_print_error(what, message,
-					  STR("--replace puts this request in its place, --watch waits for it, and "
-					      "--cancel ends it."));
+					  STR("Use --replace to replace that restore with this request, --watch to "
+					      "wait for it, or --cancel to cancel it."));
 	if (code == KAFKA_TOPIC_ALREADY_EXISTS || code == KAFKA_POLICY_VIOLATION || code == KAFKA_INVALID_REQUEST ||
 	    code == KAFKA_NO_REASSIGNMENT_IN_PROGRESS)
 		return backup_print_error(what, message, STR_NULL);
@@ -161,11 +161,12 @@ static void print_take_back(const struct command *cmd)
 	char size[64] = "";
 
 	if (offsets >= 0)
-		snprintf(size, sizeof size, ", which has %lld offset%s,", (long long)offsets, plural_ending(offsets));
-	printable_line(cmd->out, "The present %s%s is kept as %.*s.", name, size, (int)cmd->op.kept_name.len,
+		snprintf(size, sizeof size, ", which has up to %lld record%s,",
+			 (long long)offsets, plural_ending(offsets));
+	printable_line(cmd->out, "The current %s%s is kept as %.*s.", name, size, (int)cmd->op.kept_name.len,
 		       cmd->op.kept_name.p);
 	if (cmd->op.takes_back)
-		fputs("It stays in use until the restored topic is whole. Then the two are exchanged in one step.\n",
+		fputs("It stays in use until the restored topic is complete. Then the two are swapped in one step.\n",
 		      cmd->out);
 	else
 		fputs("This restore was stored by release 0.6.0, so it deletes the topic first, and then restores\n"
@@ -176,7 +177,7 @@ static void print_take_back(const struct command *cmd)
 static void print_clients(const struct command *cmd)
 {
 	const struct restore_report *report = &cmd->preview;
-	const char *found = report->clients_n > 0 ? "These are connected now:" : "The brokers see none now.";
+	const char *found = report->clients_n > 0 ? "These are connected now:" : "None is connected now.";
 
 	if (!report->lists_clients) {
 		printable_line(cmd->out, "Stop every client of %s first. This cluster's release does not protect them.",
@@ -195,10 +196,10 @@ static void print_preview(const struct command *cmd)
 	char local[BACKUP_TIME_BYTES], utc[BACKUP_TIME_BYTES], age[32];
 	bool has_offsets = str_eq(q->name, q->topic) && q->until_ms <= 0;
 
-	fprintf(cmd->out, "The point is of %s (%s), %s ago.\n", backup_local_time(report->time_ms, local),
+	fprintf(cmd->out, "The restore point is from %s (%s), %s ago.\n", backup_local_time(report->time_ms, local),
 		backup_time(report->time_ms, utc), backup_duration(backup_wall_ms() - report->time_ms, age));
 	if (topic->deleted_ms > 0)
-		printable_line(cmd->out, "It is the last point of %s, which was deleted %s ago.", q->topic.p,
+		printable_line(cmd->out, "It is the last restore point of %s, which was deleted %s ago.", q->topic.p,
 			       backup_duration(backup_wall_ms() - topic->deleted_ms, age));
 	printable_line(cmd->out, "Restores up to %lld record%s in %d partition%s of %s, %s.", (long long)topic->offsets,
 		       plural_ending(topic->offsets), (int)topic->partitions, plural_ending(topic->partitions),
@@ -299,16 +300,17 @@ static void print_topic_result(const struct command *cmd, const struct restore_r
 			printable_line(stdout, "* %.*s", (int)d->message.len, d->message.p);
 	int64_t offsets = find_selected(report)->offsets;
 
-	printable_line(stdout, "%.*s is restored to %s, with %lld offset%s and the positions of %d group%s.",
+	printable_line(stdout, "%.*s is restored to %s, with up to %lld record%s and the committed offsets of %d "
+			       "group%s.",
 		       (int)op->name.len, op->name.p, backup_time(report->time_ms, utc), (long long)offsets,
 		       plural_ending(offsets), (int)report->groups, plural_ending(report->groups));
 	if (op->kept_name.len > 0)
-		printable_line(stdout, "What it had before is in %.*s. Delete that topic when nobody needs it.",
+		printable_line(stdout, "Its previous contents are in %.*s. Delete that topic when nobody needs it.",
 			       (int)op->kept_name.len, op->kept_name.p);
 	restore_print_steps(report);
 	if (report->clients_n <= 0)
 		return;
-	puts("Restart these clients, which were connected at the exchange:");
+	puts("Restart these clients, which were connected when the topics were swapped:");
 	restore_print_clients(report, stdout);
 }
 
@@ -337,7 +339,8 @@ static int print_failure(const struct restore_operation *op)
 		return backup_print_error("the restore was cancelled", STR_NULL, STR_NULL);
 	(void)backup_print_error(WHAT, op->error, op->hint);
 	if (restore_is_running(op))
-		fputs("  The cluster goes on trying. --watch waits for it, and --cancel ends it.\n", stderr);
+		fputs("  The cluster keeps retrying. Use --watch to wait for the restore, or --cancel to cancel it.\n",
+		      stderr);
 	return CLI_FAILED;
 }
 
@@ -404,7 +407,7 @@ static int follow(struct command *cmd)
 	if (cli_json(cmd->cli))
 		cli_print_json(json_pack("{so}", "operation", operation_json(&cmd->op)), JSON_INDENT(2));
 	else
-		puts("--watch waits for it, and `moldau backup restores` says how far it is.");
+		puts("--watch waits for it, and `moldau backup restores` shows its progress.");
 	return CLI_OK;
 }
 
@@ -419,7 +422,7 @@ static int run_watch(struct command *cmd)
 		return status;
 	if (!is_found)
 		return backup_print_error("the cluster knows no such restore", STR_NULL,
-					  STR("`moldau backup restores` lists those that it knows."));
+					  STR("`moldau backup restores` lists running and recent restores."));
 	return watch(cmd, 0);
 }
 
@@ -438,16 +441,17 @@ static int run_cancel(struct command *cmd)
 	if (status != CLI_OK)
 		return status;
 	if (restore_is_running(op)) {
-		fputs("The restore is cancelled. The topic comes back as it was before.\n", cmd->out);
+		fputs("The restore is cancelled. The topic returns to its previous state.\n", cmd->out);
 		fflush(cmd->out);
 		return follow(cmd);
 	}
 	if (cli_json(cmd->cli))
 		cli_print_json(json_pack("{so}", "operation", operation_json(op)), JSON_INDENT(2));
 	else if (!is_single(cmd))
-		puts("The restore is cancelled. What it has restored stays, and the same request goes on from there.");
+		puts("The restore is cancelled. Data restored so far is kept, and the same request resumes from "
+		     "there.");
 	else if (op->report.len > 0)
-		puts("The topic was restored already. What it had before is now only in the backup.");
+		puts("The topic was restored already. Its previous contents are now only in the backup.");
 	else
 		puts("The restore is cancelled.");
 	return CLI_OK;
@@ -493,7 +497,7 @@ static int preview_and_confirm(struct command *cmd)
 	print_preview(cmd);
 	if (cmd->preview.loses_records && !cmd->request.accepts_loss)
 		return backup_print_error(WHAT, STR("the topic would lack records that it had at that time"),
-					  STR("Choose another point, or give them up with --accept-loss."));
+					  STR("Choose another restore point, or accept the loss with --accept-loss."));
 	if (is_obstructed(cmd))
 		return backup_print_error("nothing was changed", cmd->preview.obstacles[0].message,
 					  STR(RESTORE_FORCE_HINT));
@@ -553,11 +557,11 @@ static int run_start(struct command *cmd)
 	if (is_resumed && point_ms(&cmd->op) > 0) {
 		char local[BACKUP_TIME_BYTES], utc[BACKUP_TIME_BYTES];
 
-		fprintf(cmd->out, "This restore was asked for before, and keeps its point of %s (%s).\n",
+		fprintf(cmd->out, "This restore was requested before, and keeps its restore point of %s (%s).\n",
 			backup_local_time(point_ms(&cmd->op), local), backup_time(point_ms(&cmd->op), utc));
 	}
 	if (restore_is_running(&cmd->op))
-		fputs("The cluster carries the restore out, also if this command is interrupted.\n", cmd->out);
+		fputs("The cluster continues the restore even if this command is interrupted.\n", cmd->out);
 	fflush(cmd->out);
 	return follow(cmd);
 }
@@ -569,7 +573,7 @@ static const char *find_usage_error(const struct cli *c)
 	if (cli_time(c, "at", 1) <= 0)
 		return "the time is too early";
 	if (cli_has(c, "watch") && (cli_has(c, "at") || cli_has(c, "until")))
-		return "--watch takes no time; without it, the same request resumes";
+		return "--watch does not accept a time; to resume a restore, repeat the request without --watch";
 	return NULL;
 }
 

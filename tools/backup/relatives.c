@@ -5,6 +5,7 @@
 #include "meta/restore_operations.h"
 #include "tools/admin/cluster_admin.h"
 #include "wire/kafka_error.h"
+#include "tools/suggest.h"
 
 typedef struct describe_backup_response_remains remains;
 
@@ -160,11 +161,11 @@ void relatives_print(const struct relatives *relatives)
 		const char *name = json_string_value(json_object_get(relative, "name"));
 
 		if (json_is_true(json_object_get(relative, "is_deleted")))
-			printable_line(stdout,
-				       "* The backup of a deleted topic %s may have the same records. "
-				       "`moldau backup delete --topic %s --erase` erases it.",
-				       name, name);
+			suggest_line(stdout,
+				     "* The backup of a deleted topic %s may contain the same records. `moldau "
+				     "backup delete --topic %s --erase` erases it.",
+				     name, name);
 		else
-			printable_line(stdout, "* The topic %s and its backup may have the same records.", name);
+			printable_line(stdout, "* The topic %s and its backup may contain the same records.", name);
 	}
 }

@@ -198,7 +198,7 @@ void restore_print_clients(const struct restore_report *r, FILE *to)
 void restore_print_steps(const struct restore_report *r)
 {
 	if (r->steps.len > 0)
-		puts("These steps follow the restore. Give each command the options that choose your cluster.");
+		puts("Run these steps after the restore. Add the options that choose your cluster to each command.");
 	for (struct str rest = str_of_bytes(r->steps); rest.len > 0;) {
 		struct str line = str_next_field(&rest, '\n');
 
@@ -216,7 +216,8 @@ void restore_print_report(const struct restore_report *r, bool is_single, bool i
 		return;
 	}
 	uuid_text(&r->backup_id, id);
-	printf("Backup %s: %s of %s", id, r->is_point ? "the point" : "its metadata is", backup_time(r->time_ms, time));
+	printf("Backup %s: %s of %s", id, r->is_point ? "the restore point" : "its metadata is",
+	       backup_time(r->time_ms, time));
 	if (r->complete_ms >= 0)
 		printf(". Records of the last %s may be missing",
 		       backup_duration(backup_wall_ms() - r->complete_ms, room));

@@ -39,7 +39,7 @@ static const char *find_usage_error(const struct cli *c)
 	static const char *const of_operations[] = { "keep-as", "yes", "replace", "no-wait", "watch", "cancel" };
 
 	if (c->n_args > 0)
-		return "it takes no arguments; a topic is named with --topic";
+		return "restore takes no arguments; name a topic with --topic";
 	if (!cli_has(c, "topic") && (cli_has(c, "as") || cli_has(c, "until")))
 		return "--as and --until need --topic";
 	if (!cli_has(c, "topic") && cli_has(c, "keep-as"))
@@ -48,9 +48,9 @@ static const char *find_usage_error(const struct cli *c)
 		return "--topic needs a name";
 	for (size_t i = 0; i < sizeof of_operations / sizeof *of_operations && backup_names_store(c); i++)
 		if (cli_has(c, of_operations[i]))
-			return "that option is for a restore that the cluster carries out: leave --config out";
+			return "that option is for a restore that the cluster carries out: omit --config";
 	if (cli_has(c, "topic") && cli_has(c, "bump-offsets"))
-		return "--bump-offsets is for a whole cluster; a single topic gets its gap without it";
+		return "--bump-offsets is for an entire cluster; a single topic gets its offset gap automatically";
 	if (cli_has(c, "log-dir") && !backup_names_store(c))
 		return "--log-dir needs --config";
 	if (cli_has(c, "force") && (cli_has(c, "clone") || (cli_has(c, "topic") && backup_names_store(c))))

@@ -60,6 +60,6 @@ int restore_point_take(struct kc *k, const struct cli *c, const char *topic)
 	int status = await_point(k, topic, cli_has(c, "timeout") ? kc_timeout_ms(k) : WAIT_MS, &point_ms);
 
 	if (point_ms > 0)
-		fprintf(stderr, "The restore point of %s has the records.\n", backup_time(point_ms, time));
+		fprintf(stderr, "The restore point of %s contains the records.\n", backup_time(point_ms, time));
 	return status;
 }

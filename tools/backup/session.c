@@ -13,6 +13,7 @@
 #include "os/store/store_pool_os.h"
 #include "store/open.h"
 #include "tools/admin/cluster_admin.h"
+#include "tools/suggest.h"
 #include "tools/tier/store_options.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
@@ -67,7 +68,7 @@ static void show_progress(void *ctx, const char *line)
 	if (strcmp(line, session->progress) == 0 &&
 	    now_ms(ctx) >= session->progress_ms + CLI_STILL_WAITING_S * INT64_C(1000)) {
 		session->progress_ms = now_ms(ctx);
-		printable_line(stderr, "still %s; `moldau health` may say why", line);
+		suggest_line(stderr, "still %s; `moldau health` may say why", line);
 	}
 	if (strcmp(line, session->progress) == 0 ||
 	    (is_same_step && !isatty(STDERR_FILENO) && now_ms(ctx) < session->progress_ms + PIPED_PROGRESS_MS))
@@ -102,7 +103,7 @@ static void show_difference(void *ctx, const char *line)
 	struct backup_session *session = ctx;
 
 	json_object_set_new_nocheck(session->notes, line, json_true());
-	printable_line(stderr, "note: %s", line);
+	suggest_line(stderr, "note: %s", line);
 }
 
 /* `moldau hosts rotate` keeps them beside the key's file, under its name with a number. Some may have been removed. */
@@ -149,7 +150,7 @@ struct kc *backup_connect(const struct cli *c, int *ret_status)
 	*ret_status = k ? CLI_FAILED : CLI_UNREACHABLE;
 	if (!k || kc_version(k, KAFKA_DESCRIBE_BACKUP, 0) >= 0)
 		return k;
-	cli_error("this broker has no backups", "It is Apache Kafka, or another product.", NULL);
+	cli_error("this broker does not support backups", "It is Apache Kafka, or another product.", NULL);
 	kc_close(k);
 	return NULL;
 }
@@ -169,7 +170,7 @@ static int check_store(struct kc *k, const char *what)
 		return kc_refused(what, code, state.error_message);
 	if (state.has_store)
 		return CLI_OK;
-	cli_error(what, "the broker has no store, and so no backup",
+	cli_error(what, "the broker has no backup store, and so no backup",
 		  "docs/operating/backup.md says how to turn backups on.");
 	return CLI_FAILED;
 }
@@ -216,7 +217,7 @@ bool backup_read_source_option(const struct cli *c, struct uuid *ret)
 	*ret = (struct uuid){ .b = { 0 } };
 	if (!from || uuid_parse(str_of(from), ret))
 		return true;
-	cli_error("--from wants the 22 characters of a backup's id", NULL, NULL);
+	cli_error("--from must be a backup id of 22 characters", NULL, NULL);
 	return false;
 }
 
@@ -260,7 +261,7 @@ bool backup_choose(struct backup_session *session, struct backup_source *source,
 	source->port = &session->port;
 	if (from && !uuid_parse(str_of(from), &source->id))
 		return backup_fail(source, "Without --from, the backups in the store are listed.",
-				   "--from wants the 22 characters of a backup's id");
+				   "--from must be a backup id of 22 characters");
 	if (from)
 		return true;
 	if (own)
@@ -270,9 +271,10 @@ bool backup_choose(struct backup_session *session, struct backup_source *source,
 	if (!backup_find_ids(source, ids, IDS_MAX, &n))
 		return false;
 	if (n == 0)
-		return backup_fail(source, "Give it the original's bucket and rsm.config.key.prefix. If the objects "
-				   "of a versioned bucket were deleted, `moldau backup undelete` brings them back.",
-				   "the store has no backup");
+		return backup_fail(source, "Use the original cluster's bucket and rsm.config.key.prefix. If the "
+					   "objects of a versioned bucket were deleted, `moldau backup undelete` "
+					   "brings them back.",
+				   "the backup store contains no backup");
 	source->id = ids[0];
 	if (n == 1)
 		return true;
@@ -280,7 +282,7 @@ bool backup_choose(struct backup_session *session, struct backup_source *source,
 		source->id = ids[i];
 		list_choice(source);
 	}
-	return backup_fail(source, "Choose one with --from ID.", "the store has several backups");
+	return backup_fail(source, "Choose one with --from ID.", "the backup store contains several backups");
 }
 
 int backup_report_error(const struct backup_source *source, const char *what)

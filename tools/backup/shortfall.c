@@ -156,8 +156,8 @@ void shortfall_print_newer_records(const json_t *list)
 	struct cli_table *table =
 		cli_table_new(5, (const char *const[]){ "TOPIC", ">PARTITION", ">FROM", ">OFFSETS", "DIRECTORY" });
 
-	puts("The brokers' volumes have at least these records beyond the point. "
-	     "Save them before you delete a volume:");
+	puts("The brokers' volumes contain at least these records after the restore point. Save them before you "
+	     "delete a volume:");
 	for (size_t i = 0; i < n && i < ROWS_MAX; i++) {
 		const json_t *row = json_array_get(list, i);
 
@@ -225,6 +225,7 @@ bool shortfall_check_age(int64_t complete_ms, int64_t earliest_ms)
 	if (earliest_ms == 0 || complete_ms >= earliest_ms)
 		return true;
 	fflush(stdout);
-	cli_error("the backup is older than --max-age allows", NULL, "`moldau health` says what the backup waits for.");
+	cli_error("the backup is older than --max-age allows", NULL,
+		  "`moldau health` shows what the backup is waiting for.");
 	return false;
 }

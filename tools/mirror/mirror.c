@@ -48,8 +48,8 @@ int mirror_report_refusal(const char *what, int16_t code, struct str message)
 	/* kc_refused() would speak of topic settings, or advise to create the topic. */
 	if ((code == KAFKA_INVALID_CONFIG || code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) && message.len > 0) {
 		snprintf(detail, sizeof detail, "%.*s", (int)message.len, message.p);
-		cli_error(what, detail, code == KAFKA_INVALID_CONFIG ? "Check the file of --source-config." :
-			  "\"moldau mirror describe\" lists its topics, and those that are not copied.");
+		cli_error(what, detail, code == KAFKA_INVALID_CONFIG ? "Check the --source-config file." :
+			  "`moldau mirror describe` lists its topics, and those that are not copied.");
 		return CLI_FAILED;
 	}
 	if (code == KAFKA_CLUSTER_AUTHORIZATION_FAILED)
@@ -135,7 +135,8 @@ static int64_t parse_throttle(const struct cli *c)
 
 	if ((unit || !rest[0]) && conf_parse_int(digits, &rate) && rate <= INT64_MAX >> shift)
 		return rate << shift;
-	cli_error("--throttle is a number of bytes a second, which K, M or G may follow", text, "For example: 50M");
+	cli_error("--throttle must be a number of bytes per second, optionally followed by K, M or G",
+		  text, "For example: 50M");
 	exit(CLI_USAGE);
 }
 
@@ -288,7 +289,7 @@ static int run_mirror_command(const struct cli *c)
 
 	if (run[c->verb] == create_mirror && !cli_has(c, "source-config"))
 		return admin_command_usage("moldau mirror create needs --source-config FILE",
-					   "It has Kafka's client properties, with bootstrap.servers.");
+					   "The file contains Kafka client properties, including bootstrap.servers.");
 	if (run[c->verb] == mirror_set_aside && !cli_has(c, "to"))
 		return admin_command_usage("moldau mirror set-aside needs --to DIRECTORY", NULL);
 	struct kc *k = kc_open_with_own_id(c);
@@ -300,7 +301,7 @@ static int run_mirror_command(const struct cli *c)
 	if (run[c->verb] == mirror_check || run[c->verb] == mirror_promote || run[c->verb] == mirror_verify)
 		kc_allow_for_work(k, WORK_MS);
 	if (kc_version(k, KAFKA_DESCRIBE_MIRRORS, 0) < 0)
-		cli_error("this cluster has no mirrors", "It is Apache Kafka, or another product.",
+		cli_error("this cluster does not support mirrors", "It is Apache Kafka, or another product.",
 			  "--bootstrap names the target; the source is in --source-config.");
 	else
 		status = run[c->verb](k, c);

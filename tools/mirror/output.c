@@ -4,6 +4,7 @@
 #include "mirror.h"
 #include "json/wire_json.h"
 #include "tools/admin/admin_command.h"
+#include "tools/suggest.h"
 
 /* Consumes a reference. A table without rows is left out. */
 static void print_section(const struct cli *c, const char *title, json_t *rows, const char *const *keys)
@@ -66,11 +67,18 @@ static void print_adopted(const struct cli *c, const json_t *topics)
 		if (json_is_true(json_object_get(row, "is_adopted")))
 			json_array_append(rows, row);
 	}
-	print_section(c, "Of those, topics that this cluster has already, with the offsets that only it has:", rows,
+	print_section(c, "Of those, topics that already exist here, with the number of records that only this "
+			 "cluster has:",
+		      rows,
 		      (const char *const[]){ "name", "own_offsets", NULL });
-	if (has_own)
-		printf("\nTopics with offsets of their own wait, read-only, for \"moldau mirror set-aside %s --to "
-		       "DIRECTORY\".\n\"moldau mirror delete\" makes them writable again as they are.\n", c->args[1]);
+	if (!has_own)
+		return;
+	putchar('\n');
+	suggest_line(stdout,
+		     "Topics with records of their own stay read-only until you run "
+		     "`moldau mirror set-aside %s --to DIRECTORY`.",
+		     c->args[1]);
+	suggest_line(stdout, "`moldau mirror delete %s` makes them writable again as they are.", c->args[1]);
 }
 
 void mirror_print_created(const struct cli *c, const struct create_mirror_response *response)
@@ -91,7 +99,8 @@ void mirror_print_created(const struct cli *c, const struct create_mirror_respon
 	if (dry_run)
 		puts("The source accepts this client. Nothing was created.");
 	else
-		printf("Created the mirror %s. \"moldau mirror describe %s\" shows its lag.\n", c->args[1], c->args[1]);
+		suggest_line(stdout, "Created the mirror %s. `moldau mirror describe %s` shows its lag.", c->args[1],
+			     c->args[1]);
 	print_section(c, "Topics to copy:", select_by_reason(topics, false),
 		      (const char *const[]){ "name", "source_name", "partitions", NULL });
 	print_adopted(c, topics);
@@ -224,11 +233,11 @@ void mirror_print_description(const struct cli *c, const struct describe_mirrors
 	if (mirror->copy_access)
 		printf("%-17sall ACLs and the quotas are copied\n", "Access");
 	if (mirror->throttle > 0)
-		printf("%-17s%lld bytes a second\n", "Throttle", (long long)mirror->throttle);
+		printf("%-17s%lld bytes per second\n", "Throttle", (long long)mirror->throttle);
 	if (json_is_null(json_object_get(out, "lag")))
 		printf("%-17sunknown\n", "Lag");
 	else
-		printf("%-17s%lld offsets\n", "Lag", (long long)mirror->lag);
+		printf("%-17s%lld records\n", "Lag", (long long)mirror->lag);
 	if (mirror->lag_ms >= 0)
 		printf("%-17s%lld seconds\n", "Behind by", (long long)mirror->lag_ms / 1000);
 	print_section(c, "Topics:", get_rows(out, "topics"),

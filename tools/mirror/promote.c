@@ -17,6 +17,7 @@
 #include "os/disk/file_os.h"
 #include "tools/admin/admin_command.h"
 #include "wire/kafka_error.h"
+#include "tools/suggest.h"
 
 #define POLL_MS 200
 #define PROGRESS_MS 2000
@@ -46,7 +47,7 @@ static void read_names(const char *path, struct topic_names *names)
 	if (!text)
 		refuse_topics_file(strerror(errno));
 	if (strlen(text) != len)
-		refuse_topics_file("It has zero bytes. Save it as UTF-8.");
+		refuse_topics_file("It contains NUL bytes. Save it as UTF-8.");
 	for (char *rest, *line = strtok_r(text, "\r\n", &rest); line; line = strtok_r(NULL, "\r\n", &rest)) {
 		line += text_file_measure_mark(line, strlen(line));	/* files may have been concatenated */
 		struct str name = conf_trim((struct str){ line, (int32_t)strnlen(line, INT16_MAX) });
@@ -121,7 +122,8 @@ static void print_verdict(const struct check_mirror_response *response, int32_t 
 	else if (str_is(response->findings[0].kind, "left_behind"))
 		puts("\nThe promoted topics lack records of the source.");
 	else if (!has_only_warnings(response))
-		puts("\nThe mirror is not ready: a loss stops a promotion, and an obstacle holds its topic back.");
+		puts("\nThe mirror is not ready: a loss blocks the entire promotion, and an obstacle blocks its own "
+		     "topic.");
 	else if (unconfirmed > 0)
 		printf("\nThe mirror is not ready: %d item%s not carried over would harm records, offsets or access. "
 		       "Follow the warnings, or add --accept-not-carried-over.\n",
@@ -233,8 +235,9 @@ static int report_failed_topics(struct kc *k, const struct cli *c, const struct 
 
 		printable_line(stderr, "  %.*s-%d: %.*s", (int)topic->name.len, topic->name.p, at, (int)reason.len,
 			       reason.p);
-		printable_line(stderr, "    To keep what was copied: moldau mirror promote %s %.*s --force", c->args[1],
-			       (int)topic->name.len, topic->name.p);
+		suggest_line(stderr, "    To keep what was copied: `moldau mirror promote %s %.*s --force`",
+			     c->args[1],
+			     (int)topic->name.len, topic->name.p);
 	}
 	return CLI_FAILED;
 }
@@ -265,13 +268,13 @@ static int give_up(struct kc *k, const struct cli *c, const struct progress *pro
 	const char *reason = progress->reason[0] ? progress->reason : NULL;
 
 	if (progress->waits && end_promotion(k, c, is_interrupted ? MIRROR_CANCEL : MIRROR_TIME_OUT))
-		cli_error(is_interrupted ? "the promotion is cancelled; the topics that are not writable are copied "
-			  "on" :
-			  "the promotion has timed out, and is over; the topics that are not writable are copied on",
-			  reason, "See \"moldau mirror check\". --force keeps only what was copied so far.");
+		cli_error(is_interrupted ? "the promotion is cancelled; the topics that are not writable are still "
+					   "mirrored" :
+			  "the promotion has timed out; the topics that are not writable are still mirrored",
+			  reason, "See `moldau mirror check`. --force keeps only what was copied so far.");
 	else
-		cli_error("the topics are not all writable yet; the cluster goes on trying", reason,
-			  "See \"moldau mirror describe\" and \"moldau health\".");
+		cli_error("the topics are not all writable yet; the cluster keeps trying", reason,
+			  "See `moldau mirror describe` and `moldau health`.");
 	return CLI_FAILED;
 }
 
@@ -280,7 +283,7 @@ static void show_progress(const struct progress *p, uint64_t *shown_ms)
 	if (now_ms() - *shown_ms < PROGRESS_MS)
 		return;
 	*shown_ms = now_ms();
-	printable_line(stderr, "%d of %d topics are writable; the others lag by %lld offsets%s%s",
+	printable_line(stderr, "%d of %d topics are writable; the others lag by %lld records%s%s",
 		       p->topics - p->pending,
 		       p->topics, (long long)p->lag, p->reason[0] ? ": " : "", p->reason);
 }
@@ -305,7 +308,8 @@ static int wait_for_topics(struct kc *k, const struct cli *c, const struct topic
 		if (ret->is_done && !until_gone)
 			return CLI_OK;
 		if (ret->ending[0] && !until_gone) {
-			cli_error("the promotion is over; the topics that are not writable are copied on", ret->ending,
+			cli_error("the promotion has ended; the topics that are not writable are still mirrored",
+				  ret->ending,
 				  NULL);
 			return CLI_FAILED;
 		}
@@ -337,7 +341,7 @@ static int require_topics(struct kc *k, const struct cli *c)
 	if (status != CLI_OK || response.error_code != KAFKA_NONE || response.mirrors[0].topics_n > 0)
 		return status;
 	cli_error("cannot promote the mirror", "It has no topics, so nothing was copied.",
-		  "See \"moldau mirror describe\". A pattern of --topics must match a whole name.");
+		  "See `moldau mirror describe`. A pattern of --topics must match the entire topic name.");
 	return CLI_FAILED;
 }
 
@@ -409,10 +413,11 @@ int mirror_promote(struct kc *k, const struct cli *c)
 	mirror_release_topics(&names);
 	if (status != CLI_OK || cli_json(c))
 		return status == CLI_OK ? mirror_describe(k, c) : status;
-	printf("Promoted %d topic%s of the mirror %s. %s\n", progress.topics, progress.topics == 1 ? "" : "s",
-	       c->args[1], findings > 0 ? "Read the warnings before clients move. \"moldau mirror check\" tells "
-	       "if the source still grows." :
-	       "Clients can write to this cluster now.");
+	suggest_line(stdout, "Promoted %d topic%s of the mirror %s. %s", progress.topics,
+		     progress.topics == 1 ? "" : "s", c->args[1],
+		     findings > 0 ? "Read the warnings before clients move. `moldau mirror check` shows "
+				    "whether the source still receives records." :
+				    "Clients can write to this cluster now.");
 	return CLI_OK;
 }
 
@@ -424,7 +429,7 @@ int mirror_cancel(struct kc *k, const struct cli *c)
 	if (status == CLI_OK && cli_json(c))
 		return mirror_describe(k, c);
 	if (status == CLI_OK)
-		puts("Cancelled the promotion. The topics that are not writable are copied on.");
+		puts("Cancelled the promotion. The topics that are not writable are still mirrored.");
 	return status;
 }
 

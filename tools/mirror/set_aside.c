@@ -18,6 +18,7 @@
 #include "wire/batch.h"
 #include "wire/kafka_error.h"
 #include "wire/throttled_fetch.h"
+#include "tools/suggest.h"
 
 #define FETCH_VERSION 12
 #define FETCH_BYTES (4 << 20)
@@ -78,7 +79,7 @@ static int fetch_records(struct kc *k, const struct own_range *range, int64_t of
 		return CLI_OK;
 	route_report_damage(k, &route, damaged_offset);
 	cli_error(what, "the leader has sent a damaged batch",
-		  "It was told. Try again in a few seconds, or see \"moldau health\".");
+		  "The damage was reported to the leader. Try again in a few seconds, or see `moldau health`.");
 	return CLI_FAILED;
 }
 
@@ -109,8 +110,8 @@ static int write_batches(struct kc *k, const struct own_range *range, int64_t of
 			offset = batch_last_offset(&head) + 1;
 		}
 		if (empty == EMPTY_FETCHES_MAX) {
-			cli_error("cannot read the records", range->topic, "They are not all committed. See \"moldau "
-				  "health\".");
+			cli_error("cannot read the records", range->topic,
+				  "They are not all committed. See `moldau health`.");
 			return CLI_FAILED;
 		}
 	}
@@ -218,7 +219,7 @@ int mirror_set_aside(struct kc *k, const struct cli *c)
 		admin_command_set(row, "file", str_of(path));
 		json_array_append_new(rows, row);
 		if (!cli_json(c))
-			printable_line(stdout, "saved %lld offsets of %s-%d in %s",
+			printable_line(stdout, "saved up to %lld records of %s-%d in %s",
 				       (long long)(p->own_end - p->own_from),
 				       ranges[i].topic, p->partition_index, path);
 	}
@@ -226,9 +227,10 @@ int mirror_set_aside(struct kc *k, const struct cli *c)
 	if (cli_json(c))
 		cli_print_json(json_incref(rows), JSON_INDENT(2));
 	else if (status == CLI_OK)
-		puts(n > 0 ? "The brokers remove them now, and follow the source. \"moldau log dump\" reads the "
-		     "files." :
-		     "No partition waits with records of its own. See \"moldau mirror describe\".");
+		suggest_line(stdout, "%s",
+			     n > 0 ? "The brokers remove them now, and follow the source. "
+				     "`moldau log dump` reads the files." :
+				     "No partition has records to set aside. See `moldau mirror describe`.");
 	json_decref(rows);
 	return status;
 }

@@ -6,6 +6,7 @@
 #include "mirror.h"
 #include "os/crypto/keystore_os.h"
 #include "tools/client_config.h"
+#include "tools/suggest.h"
 
 static void __attribute__((noreturn)) refuse(const char *why, const char *hint)
 {
@@ -68,8 +69,8 @@ static void add_login(json_t *source, struct client_config *config)
 	copy_property(source, config, "aws.region");
 	copy_property(source, config, "aws.session.token");
 	if (json_object_get(source, "aws.session.token"))
-		(void)fputs("moldau: the source's credentials are temporary; renew them with \"moldau mirror alter\" "
-			    "before they expire\n", stderr);
+		suggest_line(stderr, "moldau: the source's credentials are temporary; renew them with "
+				     "`moldau mirror alter` before they expire");
 }
 
 /* Kafka's clients ignore a protocol before an address, as in SASL_SSL://kafka-1:9096. */

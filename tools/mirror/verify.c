@@ -51,12 +51,13 @@ static void print_totals(const struct cli *c, const struct totals *totals)
 		admin_command_print(c, json_incref(notable), (const char *const[]){
 			"topic", "partition", "state", "equal", "compacted", "not_copied", "reason", NULL });
 	json_decref(notable);
-	printf("%d of %d partitions are equal: %lld offsets have the same checksums, and compaction has changed "
+	printf("%d of %d partitions are equal: %lld records have the same checksums, and compaction has changed "
 	       "%lld.\n",
 	       totals->finished - totals->unequal, totals->finished, (long long)totals->equal,
 	       (long long)totals->compacted);
 	if (totals->not_copied > 0)
-		printf("The source has %lld more offsets, which are not copied.\n", (long long)totals->not_copied);
+		printf("The source has up to %lld more records, which are not copied.\n",
+		       (long long)totals->not_copied);
 }
 
 static int verify_all(struct kc *k, struct verify_mirror_request *request, struct totals *totals)
@@ -86,7 +87,7 @@ static int verify_all(struct kc *k, struct verify_mirror_request *request, struc
 		if (clock_os()->mono_us(clock_os()) - shown_us < PROGRESS_US)
 			continue;
 		shown_us = clock_os()->mono_us(clock_os());
-		printable_line(stderr, "%d of %d partitions and %lld offsets are compared", totals->finished,
+		printable_line(stderr, "%d of %d partitions and %lld records are compared", totals->finished,
 			       response.partitions_total, (long long)totals->equal + totals->compacted);
 	}
 }

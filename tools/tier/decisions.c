@@ -8,6 +8,7 @@
 #include "tools/admin/cluster_admin.h"
 #include "wire/kafka_error.h"
 #include "wire/mirror_gen.h"
+#include "tools/suggest.h"
 
 #define POLL_MS 200
 #define REPORT_POLLS 100		/* while replicas report what they have */
@@ -31,15 +32,15 @@ static void print_take_over(const struct cli *c, bool taken_over)
 	if (cli_json(c))
 		cli_print_json(json_pack("{sb}", "taken_over", taken_over), JSON_INDENT(2));
 	else if (taken_over)
-		puts("This cluster owns the store now. No other copy of it uploads or deletes there any more.");
+		puts("This cluster owns the bucket now. No other copy of it uploads or deletes there any more.");
 	else
-		puts("This cluster owns its store already, so nothing was changed. If `moldau health` names a broker, "
-		     "correct that broker's store settings.");
+		suggest_line(stdout, "This cluster owns its bucket already, so nothing was changed. If `moldau health` "
+				     "names a broker, correct that broker's object store settings.");
 }
 
 int tier_take_over(struct kc *k, const struct cli *c)
 {
-	const char *what = "cannot take the store over";
+	const char *what = "cannot take over the bucket";
 	struct take_over_store_request q = { (int32_t)cli_number(c, "timeout", TAKE_OVER_S, 1, 600) * 1000,
 					     cli_has(c, "force") };
 	struct take_over_store_response r;
@@ -54,7 +55,8 @@ int tier_take_over(struct kc *k, const struct cli *c)
 	if (r.error_code != KAFKA_NONE)
 		return kc_refused(what, r.error_code, r.error_message);
 	if (!cli_json(c))
-		(void)fputs("Claiming the store, and waiting until its last owner has noticed; about 10 s.\n", stderr);
+		(void)fputs("Claiming the bucket, and waiting until its previous owner has noticed; about 10 s.\n",
+			    stderr);
 	for (int32_t polls = 1; polls * POLL_MS < q.wait_ms - POLL_MS * POLLS_UNTIL_SHOWN; polls++) {
 		(void)poll(NULL, 0, POLL_MS);
 		status = describe_owner(k, what, &owner);
@@ -67,12 +69,13 @@ int tier_take_over(struct kc *k, const struct cli *c)
 			return CLI_OK;
 		}
 		cli_error(what, "another copy of this cluster has used it, and may still be running",
-			  "Give this one its own rsm.config.key.prefix. To replace the other, stop it and wait 10 "
-			  "minutes, or add --force. This cluster's retention then deletes the other's records.");
+			  "Give this cluster its own rsm.config.key.prefix. To replace the other, stop it and wait "
+			  "10 minutes, or add --force. This cluster's retention then deletes the other's records.");
 		return CLI_FAILED;
 	}
 	cli_error(what, "no broker has stored a claim in time",
-		  "`moldau health` says whether the brokers can reach their store, and `moldau tier check` why not.");
+		  "`moldau health` shows whether the brokers can reach the bucket, and `moldau tier check` shows why "
+		  "not.");
 	return CLI_FAILED;
 }
 
@@ -85,7 +88,7 @@ static void print_loss(struct str topic, const struct discard_tiered_records_res
 			       loss->partition, verb);
 	else
 		printable_line(stdout, "%.*s-%d: %s %s %lld to %lld", (int)topic.len, topic.p, loss->partition, verb,
-			       str_is(loss->reason, "unreadable") ? "what cannot be read of offsets" : "offsets",
+			       str_is(loss->reason, "unreadable") ? "the unreadable records of offsets" : "offsets",
 			       (long long)loss->first_offset, (long long)loss->last_offset);
 }
 
@@ -96,7 +99,7 @@ static json_t *offset_to_json(int64_t offset)
 
 int tier_discard_records(struct kc *k, const struct cli *c, bool set_aside)
 {
-	const char *what = "cannot give the records up";
+	const char *what = "cannot give up the records";
 	int32_t partition = (int32_t)cli_number(c, "partition", -1, 0, INT32_MAX);
 	struct discard_tiered_records_request q = { str_of(c->args[1]), partition, set_aside, cli_has(c, "dry-run") };
 	struct discard_tiered_records_response r;

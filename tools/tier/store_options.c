@@ -23,7 +23,7 @@ static int collect_settings(const struct cli *c, struct properties *list, char *
 		const char *equals = strchr(set, '=');
 
 		if (!equals) {
-			snprintf(why, CONF_ERR_BYTES, "--set wants NAME=VALUE");
+			snprintf(why, CONF_ERR_BYTES, "--set must be NAME=VALUE");
 			return E_BAD;
 		}
 		properties_set(list, set, (size_t)(equals - set), equals + 1);
@@ -51,7 +51,7 @@ static int read_settings(const struct cli *c, struct conf *conf, struct store_se
 		return E_BAD;
 	if (conf_has_store(conf))
 		return store_settings_read(conf, ret, why);
-	snprintf(why, CONF_ERR_BYTES, "They name no store. %s", store_settings_missing(conf));
+	snprintf(why, CONF_ERR_BYTES, "they specify no bucket or directory. %s", store_settings_missing(conf));
 	return E_BAD;
 }
 
@@ -63,6 +63,11 @@ struct conf *store_options_read(const struct cli *c, struct store_settings *ret)
 	conf = conf_open();
 	if (read_settings(c, conf, ret, why) == OK)
 		return conf;
-	cli_error("the settings are wrong", why, "\"man moldau-broker.conf\" lists them.");
+	if (cli_has(c, "config") || cli_has(c, "set"))
+		cli_error("invalid object store settings", why, "See `man moldau-broker.conf`.");
+	else
+		cli_error("this command needs the object store settings",
+			  "it accesses the bucket directly, and a profile does not contain them",
+			  "Add --config FILE with a broker's configuration, such as /etc/moldau/broker.conf.");
 	return NULL;
 }

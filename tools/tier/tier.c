@@ -53,7 +53,7 @@ static void print_table(const struct store_check *check)
 	cli_table_print(table, stdout);
 	fflush(stdout);
 	if (check->failed)
-		cli_error("the store does not work", check->message, check->hint);
+		cli_error("the object store check failed", check->message, check->hint);
 }
 
 static int check_store(const struct cli *c)
@@ -74,8 +74,8 @@ static int check_store(const struct cli *c)
 		print_table(&check);
 	if (takes_damage)
 		printable_line(stderr,
-			       "warning: the store has taken an object with a wrong checksum, so an upload that is "
-			       "damaged on its way is noticed only when it is read");
+			       "warning: the object store accepted an object with a wrong checksum, so an upload "
+			       "that is damaged in transit is noticed only when it is read");
 	return check.failed ? CLI_FAILED : CLI_OK;
 }
 
@@ -102,7 +102,7 @@ static int run_tier_command(const struct cli *c)
 	if (!k)
 		return CLI_UNREACHABLE;
 	if (kc_version(k, KAFKA_TAKE_OVER_STORE, 0) < 0)
-		cli_error("this broker lacks the request", "It is Apache Kafka, or another product.", NULL);
+		cli_error("this broker does not support the request", "It is Apache Kafka, or another product.", NULL);
 	else if (c->verb == VERB_TAKE_OVER)
 		status = tier_take_over(k, c);
 	else

@@ -173,8 +173,8 @@ static void add_uncopied_acl(struct task *t, const acl_resource *resource, int32
 		inventory_add_left_out(t, ITEM_ACL, acl.principal, text);
 	else
 		inventory_add_not_carried(t, ITEM_ACL, acl.principal,
-					  "%s is a right to operate the source, and is never "
-					  "copied. If it is needed here, use \"moldau acls add\".",
+					  "%s is a permission to administer the source, and is never copied. If it "
+					  "is needed here, use `moldau acls add`.",
 					  text.p);
 }
 
@@ -195,8 +195,9 @@ static void add_acl(struct task *t, const acl_resource *resource, int32_t index)
 	if (!acls_is_fence(resource, index)) {
 		t->access->acls.creations[t->access->acls.creations_n++] = acl;
 	} else if (t->check.is_running) {
-		check_add(t, FINDING_ACL, acl.principal, "Its Deny for Write on %s %.*s is taken for a fence of the "
-			  "source, and is not copied.", acl_resource_name(acl.resource_type), SHOWN(acl.resource_name));
+		check_add(t, FINDING_ACL, acl.principal, "Its Deny for Write on %s %.*s is assumed to fence the "
+							 "source's producers, and is not copied.",
+			  acl_resource_name(acl.resource_type), SHOWN(acl.resource_name));
 		inventory_add_left_out(t, ITEM_ACL, acl.principal, describe_acl(t, &acl));
 	}
 }
@@ -392,8 +393,9 @@ static void check_placeholder(struct task *t, const acl_resource *resource)
 
 	if (resource->acls_n == 1 && str_is(resource->acls[0].principal, ACLS_PLACEHOLDER) && topic &&
 	    check_covers(t, topic) && !will_get_acls(t, topic))
-		check_add(t, FINDING_ACL, topic->name, "The topic is closed here by a Deny for " ACLS_PLACEHOLDER
-			  ". If all may use it, remove that ACL.");
+		check_add(t, FINDING_ACL, topic->name,
+			  "Access to the topic is blocked here by a Deny for " ACLS_PLACEHOLDER
+			  ". If every client may use it, remove that ACL.");
 }
 
 static void list_known(struct task *t)
@@ -445,7 +447,8 @@ static void check_acls(struct task *t, bool are_stored)
 			inventory_add_copied(t, ITEM_ACL, acl->principal, text);
 			continue;
 		}
-		inventory_add_not_carried(t, ITEM_ACL, acl->principal, "%s is not here. Add it, or use --copy-access.",
+		inventory_add_not_carried(t, ITEM_ACL, acl->principal,
+					  "%s is missing in this cluster. Add it, or use --copy-access.",
 					  text.p);
 		/* A missing Allow shows as a refusal, and can be added later. A missing Deny lets someone in. */
 		if (acl->permission_type == ACL_DENY)
@@ -464,7 +467,7 @@ static void check_quota(struct task *t, const struct alter_client_quotas_request
 			inventory_add_copied(t, ITEM_QUOTA, name, text);
 		else
 			inventory_add_not_carried(t, ITEM_QUOTA, name,
-						  "The quota %s of this %.*s is not here. Set it, or "
+						  "The quota %s of this %.*s is missing in this cluster. Set it, or "
 						  "use --copy-access.",
 						  text.p, SHOWN(quota->entity[0].entity_type));
 	}
@@ -475,8 +478,9 @@ static void check_user(struct task *t, struct str name)
 	if (smap_find(&t->access->known, task_text(t, "user %.*s", SHOWN(name))))
 		inventory_add_copied(t, ITEM_USER, name, STR("This cluster has a user of this name."));
 	else
-		inventory_add_not_carried(t, ITEM_USER, name, "This SCRAM user is not here, and passwords cannot be "
-							      "copied. Create it with \"moldau users set\".");
+		inventory_add_not_carried(t, ITEM_USER, name, "This SCRAM user is missing in this cluster, and "
+							      "passwords cannot be copied. Create it with `moldau "
+							      "users set`.");
 }
 
 void access_check(struct task *t)

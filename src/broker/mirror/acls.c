@@ -144,17 +144,19 @@ static void on_acls(struct task *t, void *ctx, const struct kafka_result *result
 	else if (!response || result->code != KAFKA_NONE)
 		return;
 	if (!t->process->env->security->settings.acls && !t->survey.is_open)
-		task_warn(t, STR("The source enforces ACLs, and this cluster does not: all can read the copies."));
+		task_warn(t, STR("The source enforces ACLs, and this cluster does not: every client can read the "
+				 "copies."));
 	add_all(&copy, response);
 	if (copy.n > ACLS_MAX)
-		task_fail(t, KAFKA_POLICY_VIOLATION, "The topics have more than %d ACLs. Mirror them without.",
+		task_fail(t, KAFKA_POLICY_VIOLATION, "The topics have more than %d ACLs. Mirror them without their "
+						     "ACLs.",
 			  ACLS_MAX);
 	if (copy.leaves_some_out && !t->definition->stored.copies_access)
 		task_warn(t, STR("ACLs that allow writing, or allow something for a prefix or for all topics, are not "
 				 "copied. Create them here before clients move, or use --copy-access."));
 	if (copy.closes_some)
-		task_warn(t, STR("Topics without ACLs may be closed at the source, so they are closed here by a "
-				 "Deny for " ACLS_PLACEHOLDER ". Remove that ACL to open one."));
+		task_warn(t, STR("Topics without ACLs may be inaccessible at the source, so they are blocked here by "
+				 "a Deny for " ACLS_PLACEHOLDER ". Remove that ACL to allow access to a topic."));
 	if (copy.n == 0 || copy.n > ACLS_MAX || t->is_trial)
 		return;
 	copy.request = task_alloc(t, 1, sizeof *copy.request);

@@ -124,8 +124,9 @@ static void define_mirror(struct task *t)
 	if (r->throttle < 0)
 		task_fail(t, KAFKA_INVALID_REQUEST, "The throttle must not be negative.");
 	if (r->topic_prefix.len > PREFIX_MAX || !has_only_topic_characters(r->topic_prefix))
-		task_fail(t, KAFKA_INVALID_REQUEST, "A prefix has at most %d letters, digits, dots, underscores and "
-			  "hyphens.", PREFIX_MAX);
+		task_fail(t, KAFKA_INVALID_REQUEST, "A prefix may contain at most %d letters, digits, dots, "
+						    "underscores and hyphens.",
+			  PREFIX_MAX);
 	for (int32_t i = 0; i < r->source_n; i++)
 		add_property(t, &next, r->source[i].name, r->source[i].value);
 	take_definition(t, r->name, -1, &next);
@@ -154,8 +155,8 @@ static void finish_creation(struct task *t)
 
 static struct str find_group_conflict(const struct task_group *group)
 {
-	return group->is_used_here && !group->is_share_group ? STR("It has members in this cluster, or had.") :
-	STR_NULL;
+	return group->is_used_here && !group->is_share_group ? STR("The group has or had members in this cluster.") :
+							       STR_NULL;
 }
 
 /* Once the definition is stored, the manager finishes what is left. */

@@ -85,9 +85,8 @@ static void finish_partition(struct task *t, struct adoption *a, struct task_top
 		refuse(topic, task_text(t, "It cannot be adopted: partition %d begins here after the source's end.",
 					a->index));
 	else if (has_own_records && !t->definition->stored.adopts)
-		refuse(topic, STR("This cluster has a topic of this name with records of its own. \"moldau mirror "
-				  "create "
-				  "--adopt\" can set them aside."));
+		refuse(topic, STR("This cluster has a topic of this name with records of its own. `moldau mirror "
+				  "create --adopt` can set them aside."));
 	/*
 	 * Nothing below the leader's log start was compared. A replica that was down, or a power loss, can bring
 	 * expired records of this cluster back there, in place of the source's. So every replica begins again, empty.
@@ -180,7 +179,7 @@ static void begin_topic(struct task *t, struct adoption *a, struct task_topic *t
 	if (n > topic->source_partitions_n) {
 		refuse(topic, STR("It cannot be adopted: it has more partitions here than at the source."));
 	} else if (deadline_us != 0 && mirror_now_us(t->process) > deadline_us) {
-		refuse(topic, STR("It has not been compared with the source yet. The mirror goes on with that."));
+		refuse(topic, STR("It has not been compared with the source yet. The mirror keeps trying."));
 		topic->is_delayed = true;
 	}
 }

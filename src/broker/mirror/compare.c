@@ -80,7 +80,7 @@ static int64_t take_offset(struct task *t, struct compared_log *log, const struc
 
 	if (offset >= 0 && offset <= OFFSET_MAX)
 		return offset;
-	log->comparison->error = STR("Its leader tells an impossible offset.");
+	log->comparison->error = STR("Its leader reports an invalid offset.");
 	return 0;
 }
 

@@ -127,7 +127,7 @@ static void begin_promotion(struct task *t)
 		task_fail(t, KAFKA_INVALID_REQUEST, "The mirror is paused. Resume it first.");
 	else if (advances && count_unconfirmed(t) > 0)
 		task_fail(t, KAFKA_POLICY_VIOLATION,
-			  "A topic, a group's offsets or a limit of access is not carried over.");
+			  "A topic, a group's offsets or an access restriction is not carried over.");
 	if (t->error != KAFKA_NONE || !advances)
 		return;
 	if (t->chooses_all && next.state < wanted)
@@ -225,7 +225,8 @@ static void approve_topic(struct task *t, const struct control_mirror_request_to
 
 		if (p->partition_index < 0 || p->partition_index >= wanted->approved_ends_n ||
 		    p->own_from != topic->record.partings[p->partition_index])
-			task_fail(t, KAFKA_INVALID_REQUEST, "The histories of %s part elsewhere.", topic->name.p);
+			task_fail(t, KAFKA_INVALID_REQUEST, "The histories of %s diverge at a different offset.",
+				  topic->name.p);
 		else
 			wanted->approved_ends[p->partition_index] = p->own_end;
 	}

@@ -252,8 +252,8 @@ void group_settings_copy(struct task *t)
 	if (t->cursor == all->names_n) {
 		if (all->unreadable > 0)
 			inventory_add_not_carried(t, ITEM_GROUP_SETTING, STR(""),
-						  "The source does not tell the settings "
-						  "of %d groups. The mirror needs DescribeConfigs on them.",
+						  "The source did not return the settings of %d groups. The mirror "
+						  "needs DescribeConfigs on them.",
 						  all->unreadable);
 		return;
 	}

@@ -310,7 +310,7 @@ static void watch_promotion(struct task *t)
 	if (now_us - c->progressed_us <= promotion_timeout_us(t->definition))
 		return;
 	if (promotion_end(t, PROMOTION_TIMED_OUT))
-		mirror_log(c->mirror, LOG_WARN, "a promotion has timed out", "its topics are copied on");
+		mirror_log(c->mirror, LOG_WARN, "a promotion has timed out", "its topics are still mirrored");
 }
 
 static task_step *const upkeep_steps[] = {

@@ -250,10 +250,10 @@ static void finish_commit(struct task *t, struct group_commit *commit, const str
 	struct task_group *group = commit->group;
 
 	if (copied + moved < commit->partitions) {
-		fail_group(t, group, result->response ? kafka_error_text(result->code) : "Its coordinator here is "
-			   "away.",
+		fail_group(t, group, result->response ? kafka_error_text(result->code) :
+			   "Its coordinator here is unavailable.",
 			   !result->response || kafka_error_retriable(result->code) ||
-			   result->code == KAFKA_POLICY_VIOLATION);
+				   result->code == KAFKA_POLICY_VIOLATION);
 	} else {
 		group->state = moved > 0 ? "moved" : "copied";
 		group->reason = moved > 0 ? "It has had members here, or has committed here itself." : NULL;
@@ -390,7 +390,7 @@ static bool has_offsets_to_copy(struct task *t, struct task_group *group, const 
 		fail_group(t, group, "The source does not allow the mirror to describe the group.", false);
 	} else if (result->err == E_VERSION || error == KAFKA_UNSUPPORTED_VERSION) {
 		group->state = "failed";
-		group->reason = "The source cannot tell its offsets.";
+		group->reason = "The source cannot return the group's offsets.";
 	} else if (!result->response || error != KAFKA_NONE) {
 		fail_group(t, group, "Its coordinator at the source does not serve it at the moment.", true);
 	} else {

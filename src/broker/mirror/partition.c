@@ -207,7 +207,7 @@ static const char *find_obstacle(const struct copy_partition *p)
 	struct bells *bells = process_of(p)->env->bells;
 
 	if (rejoin_has_own_records(p))
-		return "It has records that the source lacks. \"moldau mirror set-aside\" saves and removes them.";
+		return "It has records that the source lacks. `moldau mirror set-aside` saves and removes them.";
 	if (p->topic->copier->mirror->definition->stored.is_paused)
 		return "The mirror is paused.";
 	if (p->has_enough_replicas && p->topic->is_adopting)

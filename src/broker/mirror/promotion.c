@@ -42,7 +42,7 @@ static struct str find_partition_wait(struct task *t, const struct task_topic *t
 	if (status->reason.len > 0)
 		return task_text(t, "Partition %d: %.*s", index, status->reason.len, status->reason.p);
 	if (end < 0)
-		return task_text(t, "The source does not tell the end of partition %d.", index);
+		return task_text(t, "The source did not return the end offset of partition %d.", index);
 	if (status->state != COPY_MIRRORING || status->open_producers_n < 0 || status->high_watermark != end)
 		return STR("Its lag is not zero yet. Have all producers stopped writing to the source?");
 	if (status->open_producers_n > 0)

@@ -140,7 +140,7 @@ static bool read_properties(struct source *s, char *why)
 	bool sasl = sasl_ssl || str_is_nocase(protocol, "SASL_PLAINTEXT");
 
 	if (bootstrap.len <= 0 || bootstrap.len > SHORT_VALUE_MAX || !kafka_bootstrap_check(bootstrap, &invalid))
-		return refuse(why, "bootstrap.servers must be HOST:PORT, or several of them with commas");
+		return refuse(why, "bootstrap.servers must be HOST:PORT, or a comma-separated list of them");
 	if (get_text(s, "client.id").len > SHORT_VALUE_MAX || get_text(s, "sasl.mechanism").len > SHORT_VALUE_MAX)
 		return refuse(why, "client.id or sasl.mechanism is too long");
 	if (protocol.len < 0 || str_is_nocase(protocol, "PLAINTEXT"))
@@ -218,7 +218,8 @@ static const char *describe_failure(const struct kafka_result *result)
 int16_t source_explain(const struct kafka_result *result, const char *request, char *text, size_t cap)
 {
 	if (result->err == OK) {
-		(void)snprintf(text, cap, "The source answered %s with %s.", request, kafka_error_name(result->code));
+		(void)snprintf(text, cap, "The source responded to %s with %s.",
+			       request, kafka_error_name(result->code));
 		return KAFKA_BROKER_NOT_AVAILABLE;
 	}
 	if (result->err == E_VERSION) {

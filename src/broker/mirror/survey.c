@@ -189,8 +189,8 @@ static void check_source(struct task *t, const struct metadata_response *metadat
 	if (!source_check_identity(stored, metadata, why, sizeof why))
 		task_fail(t, KAFKA_INVALID_CONFIG, "%s", why);
 	else if (t->survey.is_this_cluster && stored->topic_prefix.len == 0)
-		task_fail(t, KAFKA_INVALID_CONFIG, "The source is this very cluster. It can mirror its own topics only "
-			  "under a prefix.");
+		task_fail(t, KAFKA_INVALID_CONFIG, "The source is this same cluster. It can mirror its own topics "
+						   "only under a prefix.");
 	else if (kafka_cluster_version(source_cluster(t->source), KAFKA_FETCH) < FETCH_VERSION_MIN)
 		task_fail_at_source(t, &(struct kafka_result){ .err = E_VERSION }, "Fetch");
 }
@@ -444,11 +444,12 @@ static void add_new_topic(struct task *t, struct task_topic *topic, struct updat
 	int64_t *starts = task_alloc(t, (size_t)starts_n, sizeof *starts);
 
 	if (!topic->settings)
-		delay_topic(topic, STR("The source has not told its settings yet."));
+		delay_topic(topic, STR("The source has not returned its settings yet."));
 	for (int32_t i = 0; i < starts_n; i++) {
 		starts[i] = topic->source_partitions[i].end;
 		if (starts[i] < 0)
-			delay_topic(topic, STR("The source has not told the end of each of its partitions yet."));
+			delay_topic(topic, STR("The source has not returned the end offset of each of its partitions "
+					       "yet."));
 	}
 	if (topic->is_delayed)
 		return;

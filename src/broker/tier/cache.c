@@ -331,7 +331,7 @@ static void fail_download(struct cached_run *r)
 {
 	static const struct limit disk = {
 		COUNT_TIER_FETCH_ERRORS, LOG_WARN, "tiered data could not be written to its cache",
-		"Consumers of old data wait until the log directory or run.dir has room for it."
+		"Consumers of old data wait until the log directory or run.dir has enough free space."
 	};
 	struct tier_cache *c = r->cache;
 	const struct tier_download *d = r->download;
@@ -373,8 +373,8 @@ static void start_download(struct tier_cache *c, struct cached_run *r)
 {
 	static const struct limit memory = {
 		COUNT_LIMIT_TIER_CACHE, LOG_INFO,
-		"tiered data is cached in memory, because the log directory has no room",
-		"Consumers of old data are slower until it has."
+		"tiered data is cached in memory, because the log directory has no free space",
+		"Consumers of old data are slower until space is freed."
 	};
 	struct tier_download *d = mem_alloc(sizeof *d);
 
@@ -413,7 +413,7 @@ static struct cached_run *next_queued(const struct tier_cache *c)
 static void report_wait(struct tier_cache *c)
 {
 	static const struct limit limit = {
-		COUNT_LIMIT_TIER_CACHE, LOG_INFO, "readers of tiered data wait for room in its cache",
+		COUNT_LIMIT_TIER_CACHE, LOG_INFO, "readers of tiered data wait for space in its cache",
 		"If they are too slow, raise rsm.config.fetch.chunk.cache.size."
 	};
 

@@ -22,7 +22,8 @@ static void decide(struct tier_job *job)
 
 	store->has_unknown_objects = !job->conf.tiered && (c->is_ahead || (c->has_segment && has_gap));
 	if (store->has_unknown_objects) {
-		tier_job_fail(job, E_FOREIGN, "the store has objects that the quorum does not know, and they are kept",
+		tier_job_fail(job, E_FOREIGN, "the tiered storage bucket contains objects that the quorum does not "
+					      "know, and they are kept",
 			      "The quorum was restored to a time at which the topic was not tiered.");
 		return;
 	}
@@ -60,7 +61,7 @@ static void begin(struct tier_job *job)
 }
 
 static const struct tier_job_type check_job = {
-	.failure = "the store could not be compared with the catalog: uploads wait",
+	.failure = "the tiered storage bucket could not be compared with the catalog: uploads wait",
 	.lane = TIER_LANE_UPKEEP,
 	.errors = COUNT_TIER_COPY_ERRORS,
 	.bytes = sizeof(struct check),

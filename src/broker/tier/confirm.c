@@ -16,7 +16,7 @@ static void on_response(struct tier_job *job)
 	else if (store->misses < TIER_LOST_AFTER)	/* a manifest also goes when the next one is committed */
 		tier_job_end(job, E_AGAIN);
 	else
-		tier_job_fail(job, E_NOENT, "this broker's store lacks the manifest that the quorum names",
+		tier_job_fail(job, E_NOENT, "this broker's bucket lacks the manifest that the quorum names",
 			      "All brokers need the same bucket, or shared directory, and rsm.config.key.prefix.");
 }
 
@@ -27,7 +27,7 @@ static void begin(struct tier_job *job)
 }
 
 static const struct tier_job_type confirm_job = {
-	.failure = "a tiered partition was not found in the store: its segments stay on disk",
+	.failure = "a tiered partition was not found in the bucket: its segments stay on disk",
 	.lane = TIER_LANE_VERIFY,
 	.errors = COUNT_TIER_FETCH_ERRORS,
 	.bytes = sizeof(struct tier_job),

@@ -134,7 +134,7 @@ static void release(struct tier_job *job)
 }
 
 static const struct tier_job_type expiry_job = {
-	.failure = "expired segments could not be removed from the store",
+	.failure = "expired segments could not be removed from the bucket",
 	.lane = TIER_LANE_UPKEEP,
 	.errors = COUNT_TIER_DELETE_ERRORS,
 	.bytes = sizeof(struct expiry),

@@ -129,9 +129,10 @@ static void end_look(struct tier *t, uint64_t pause_us)
 static void log_standing(const struct tier *t)
 {
 	static const char *const messages[] = {
-		[TIER_FOREIGN] = "another copy of this cluster has used the store since: nothing there is changed",
-		[TIER_UNCLAIMED] = "this broker's store lacks the cluster's claim: nothing there is changed",
-		[TIER_MOVED] = "all brokers have moved since the store was claimed: nothing there is changed",
+		[TIER_FOREIGN] = "another copy of this cluster has used the bucket since: this cluster no longer "
+				 "writes to it",
+		[TIER_UNCLAIMED] = "this broker's bucket lacks the cluster's ownership claim: not writing to it",
+		[TIER_MOVED] = "all brokers have moved since the bucket was claimed: not writing to it",
 	};
 
 	if (tier_is_barred(&t->owner))
@@ -155,7 +156,7 @@ static void set_standing(struct tier *t, enum tier_standing standing)
 	c->rival = (struct owner_rival){ .counter = 0 };
 	c->wanted = false;
 	if (c->was_barred || (c->term != 0 && c->term != c->look.node.term)) {
-		t->env->log(t->env, LOG_INFO, "this cluster owns the store now", NULL, NULL);
+		t->env->log(t->env, LOG_INFO, "this cluster owns the bucket now", NULL, NULL);
 		tier_forget_store(t);
 		c->has_added_place = c->was_barred = false;
 	}
@@ -173,7 +174,8 @@ static void on_store_failure(struct tier *t, const struct store_op *op)
 	tier_count(t, COUNT_TIER_COPY_ERRORS, 1);
 	if (tier_now_us(t) >= t->next_log_us) {
 		t->next_log_us = tier_now_us(t) + TIER_LOG_INTERVAL_US;
-		t->env->log(t->env, LOG_WARN, "the cluster's claim on the store could not be verified: uploads wait",
+		t->env->log(t->env, LOG_WARN, "the cluster's ownership of the bucket could not be verified: uploads "
+					      "wait",
 			    op->message, op->hint);
 	}
 	end_look(t, lease_us(t));

@@ -72,7 +72,7 @@ static void list_more(struct tier_job *job)
 		delete_nodes(job);
 	} else {
 		if (p->found_objects)
-			tier_job_log(job, LOG_INFO, "the objects of a deleted topic were removed from the store",
+			tier_job_log(job, LOG_INFO, "the objects of a deleted topic were removed from the bucket",
 				     " ms=", (int64_t)(tier_now_us(job->t) - p->began_us) / 1000, NULL);
 		d->runner.retry_us = d->empty_since_us + job->t->sweep_interval_us;
 		tier_job_done(job);
@@ -140,7 +140,7 @@ static void begin(struct tier_job *job)
 }
 
 static const struct tier_job_type purge_job = {
-	.failure = "the objects of a deleted topic could not be removed from the store",
+	.failure = "the objects of a deleted topic could not be removed from the bucket",
 	.lane = TIER_LANE_SWEEP,
 	.errors = COUNT_TIER_DELETE_ERRORS,
 	.bytes = sizeof(struct purge),

@@ -14,7 +14,7 @@ void tier_report_read_failure(struct role_env *env, uint64_t *next_log_us, const
 	uint64_t now_us = env->clock->mono_us(env->clock);
 	char detail[STORE_KEY_BYTES + STORE_MESSAGE_BYTES];
 	struct text t = text_open(detail, sizeof detail);
-	const char *message = "an object could not be read from the store";
+	const char *message = "an object could not be read from the bucket";
 	const char *hint = op->hint;
 
 	atomic_fetch_add_explicit(&bell_counters(env->bells, env->proc)[COUNT_TIER_FETCH_ERRORS], 1,
@@ -26,12 +26,12 @@ void tier_report_read_failure(struct role_env *env, uint64_t *next_log_us, const
 	if (downloaded && err == E_VERSION) {
 		hint = "A newer release wrote it. Upgrade this broker.";
 	} else if (err == E_NOENT) {
-		message = "an object is missing from the store";
+		message = "an object is missing from the bucket";
 		hint = "If this repeats, consumers wait at its offsets. Restore the object, or move them past it.";
 	} else if (err == E_DAMAGED) {
-		message = "an object in the store is archived, or its encryption key is disabled";
+		message = "an object in the bucket is archived, or its encryption key is disabled";
 	} else if (downloaded || err == E_RANGE || err == E_LIMIT) {
-		message = "an object in the store is damaged";
+		message = "an object in the bucket is damaged";
 		hint = "Consumers wait at its offsets. Restore the object, or move them past it.";
 	}
 	env->log(env, LOG_WARN, message, detail, hint);

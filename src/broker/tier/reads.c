@@ -136,8 +136,9 @@ static struct lookup *new_lookup(struct tier_reads *r, const struct tier_request
 static bool fail_outside_tier(struct lookup *l)
 {
 	static const struct limit outside = {
-		COUNT_TIER_FETCH_ERRORS, LOG_INFO, "a consumer asked for an offset that the store's catalog lacks",
-		"That passes when retention has just deleted it, or when this process has just started."
+		COUNT_TIER_FETCH_ERRORS, LOG_INFO, "a consumer asked for an offset that the tiered storage catalog "
+						   "lacks",
+		"This is temporary if retention has just deleted it, or when this process has just started."
 	};
 	char topic_id[UUID_TEXT + 1];
 	char detail[96];

@@ -73,14 +73,14 @@ static void report_rebuild(struct tier_job *job)
 	const struct rebuild *b = (struct rebuild *)job;
 
 	if (job->proposal.aside.to != job->node.aside.to)
-		tier_job_log(job, LOG_WARN, "the store has records of an abandoned history: they are set aside",
+		tier_job_log(job, LOG_WARN, "the bucket contains records of an abandoned history: they are set aside",
 			     " from_offset=", job->proposal.end, "`moldau health` says how to delete them.");
 	if (job->proposal.end > job->node.end)
 		tier_job_log(job, LOG_WARN,
-			     "the store was ahead of the quorum: the partition's tier was rebuilt from it",
+			     "the bucket was ahead of the quorum: the partition's tier was rebuilt from it",
 			     " end=", job->proposal.end, NULL);
 	else if (!b->borrows && b->next.stored_bytes > 0)
-		tier_job_log(job, LOG_WARN, "the partition's manifest was made again from the segments", " segments=",
+		tier_job_log(job, LOG_WARN, "the partition's manifest was rebuilt from the segments", " segments=",
 			     b->chosen_n - b->first, NULL);
 	if (!b->borrows && b->next.stored_bytes > 0)
 		tier_loader_add_manifest(job->t->loader, &b->next);
@@ -468,7 +468,7 @@ static void release(struct tier_job *job)
 }
 
 static const struct tier_job_type rebuild_job = {
-	.failure = "a partition's manifest could not be made again",
+	.failure = "a partition's manifest could not be rebuilt",
 	.lane = TIER_LANE_REPAIR,
 	.errors = COUNT_TIER_COPY_ERRORS,
 	.bytes = sizeof(struct rebuild),

@@ -70,7 +70,7 @@ static void conclude(struct sweep *s)
 		tier_job_try_delete(job, tier_job_done);
 		return;
 	}
-	tier_job_log(job, LOG_ERROR, "objects are missing from the store", " count=", missing,
+	tier_job_log(job, LOG_ERROR, "objects are missing from the bucket", " count=", missing,
 		     "Restore them, and look for a lifecycle rule that deletes them.");
 	if (s->unnamed_hash != 0 &&
 	    (s->unnamed_hash != sweeper->unnamed_hash || now_us >= sweeper->unnamed_us + job->t->sweep_interval_us)) {
@@ -184,7 +184,7 @@ static void release(struct tier_job *job)
 }
 
 static const struct tier_job_type sweep_job = {
-	.failure = "the store could not be swept for orphans",
+	.failure = "the bucket could not be checked for orphaned objects",
 	.lane = TIER_LANE_SWEEP,
 	.errors = COUNT_TIER_DELETE_ERRORS,
 	.bytes = sizeof(struct sweep),

@@ -147,7 +147,7 @@ static void handle_finding(struct tier_job *job)
 		handle_unreadable(v, &e);
 	} else if (v->examination.finding == TIER_DIFFERENT && v->purpose == FOR_RETENTION) {
 		verifier->differs = tier_unreadable(e.start, e.end);
-		tier_job_fail(job, E_FOREIGN, "the store has other records than the disk at the same offsets",
+		tier_job_fail(job, E_FOREIGN, "the bucket and the disk contain different records at the same offsets",
 			      "`moldau health` says what to do.");
 	} else {
 		verifier->differs.end = v->purpose == FOR_RETENTION ? 0 : verifier->differs.end;
@@ -194,7 +194,7 @@ static void release(struct tier_job *job)
 }
 
 static const struct tier_job_type verify_job = {
-	.failure = "segments could not be verified in the store: they stay on disk",
+	.failure = "segments could not be verified in the bucket: they stay on disk",
 	.lane = TIER_LANE_VERIFY,
 	.errors = COUNT_TIER_FETCH_ERRORS,
 	.bytes = sizeof(struct verification),

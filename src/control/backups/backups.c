@@ -60,10 +60,10 @@ static void create_key(const char *path)
 
 	backups_generate_key(text);
 	if (fs_replace_file(path, text, 0600) == OK)
-		log_os("control", LOG_OS_INFO, "created the key of backups", path,
-		       "Keep a copy away from this machine. Users cannot be restored without it.");
+		log_os("control", LOG_OS_INFO, "created the backup key", path,
+		       "Keep a copy on another machine. Users cannot be restored without it.");
 	else
-		log_os("control", LOG_OS_ERROR, "cannot create the key of backups", path, strerror(errno));
+		log_os("control", LOG_OS_ERROR, "cannot create the backup key", path, strerror(errno));
 }
 
 void backups_ensure_key(const struct control *control)
@@ -73,7 +73,7 @@ void backups_ensure_key(const struct control *control)
 	bool is_missing = control->backup.creates_key && !old && errno == ENOENT;
 
 	if (is_missing && has_any_backup(control))
-		log_os("control", LOG_OS_ERROR, "the key of backups is missing, so users are not backed up", path,
+		log_os("control", LOG_OS_ERROR, "the backup key is missing, so users are not backed up", path,
 		       "Put it back. If it is lost, write a new one there with `openssl rand -hex 32`.");
 	else if (is_missing)
 		create_key(path);
@@ -97,7 +97,7 @@ bool backups_allow(const struct control *control, const json_t *spec, char *why)
 	int64_t interval_ms = spec_get_backup_interval_ms(spec);
 
 	if (interval_ms > 0 && interval_ms < BACKUP_INTERVAL_MS_MIN)
-		snprintf(why, CONTROL_WHY_BYTES, "The interval of backups must be at least %d ms, or 0 for none.",
+		snprintf(why, CONTROL_WHY_BYTES, "The backup interval must be at least %d ms, or 0 for none.",
 			 BACKUP_INTERVAL_MS_MIN);
 	else if (spec_get_backup(spec) && !control->tiered_storage)
 		snprintf(why, CONTROL_WHY_BYTES, "Backups need a bucket. An operator names it with the setting "

@@ -166,7 +166,7 @@ bool command_has_key(const struct control *control, const json_t *restore, char 
 	if (json_is_true(restore_get_without_users(restore)) || !control->backup.key_file || backups_key_file(control))
 		return true;
 	snprintf(why, CONTROL_WHY_BYTES,
-		 "The key of backups, %.300s, is missing. Put it back, or restore without users.",
+		 "The backup key, %.300s, is missing. Put it back, or restore without users.",
 		 control->backup.key_file);
 	return false;
 }

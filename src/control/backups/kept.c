@@ -171,8 +171,9 @@ static void advance_purge(struct control *control, const struct uuid *id, json_t
 		if (is_forced)
 			kept_forget(control, id);
 		else
-			give_up_purge(control, id, record, "It is in an earlier store. Delete it there; "
-				      "`moldau clusters delete-backup --force` then removes it from the list.");
+			give_up_purge(control, id, record, "The backup is in a backup store that is no longer "
+							   "configured. Delete it there; `moldau clusters "
+							   "delete-backup --force` then removes it from the list.");
 		return;
 	}
 	enum purge_state state = tiered_storage_purge(control, id, backup_get_tier_claim(record), is_forced);

@@ -145,14 +145,14 @@ static void report_health(struct replicator_driver *d, const struct describe_mir
 		set_state(d, "RUNNING", "PROMOTED", "Its mirror was promoted, so nothing is copied any more. "
 			  "Delete the replicator.");
 	} else if (str_is(mirror->state, "paused")) {
-		set_state(d, "RUNNING", "PAUSED", "Its mirror is paused. Run \"moldau mirror resume\".");
+		set_state(d, "RUNNING", "PAUSED", "Its mirror is paused. Run `moldau mirror resume`.");
 	} else if (d->source_error[0]) {
 		set_state(d, "RUNNING", "SOURCE_SETTINGS", d->source_error);
 	} else if (mirror->last_error.len > 0) {
 		set_state(d, "RUNNING", "SOURCE_FAILING", make_outcome(0, mirror->last_error).message);
 	} else if (mirror->failed_partitions > 0 || mirror->conflicts_n > 0) {
 		snprintf(message, sizeof message, "%d partitions have failed, and %d topics cannot be copied. "
-						  "\"moldau mirror describe %s\" has the reasons.",
+						  "`moldau mirror describe %s` shows the reasons.",
 			 mirror->failed_partitions,
 			 mirror->conflicts_n, replicator_get_mirror(d->record));
 		set_state(d, "RUNNING", "INCOMPLETE", message);

@@ -57,7 +57,7 @@ struct str activity_describe_recent(struct task *t, const struct task_topic *top
 	long long age_s = (mirror_wall_ms(t->process) - topic->recent_record_ms) / 1000;
 
 	return task_text(t, "It was written to at the source %lld %s ago. Make sure that all its producers have "
-			    "stopped, also those that write seldom.",
+			    "stopped, including those that rarely write.",
 			 age_s < 0 ? 0 : age_s < 120 ? age_s :
 						       age_s / 60,
 			 age_s < 120 ? "s" : "minutes");
@@ -166,7 +166,7 @@ void activity_compare_ends(struct task *t)
 
 struct str activity_describe_left_behind(struct task *t, const struct task_topic *topic)
 {
-	return task_text(t, "The source has %lld offsets of %.*s beyond those that were copied before its "
+	return task_text(t, "The source has up to %lld records of %.*s beyond those that were copied before its "
 			    "promotion. Stop its producers there, and copy those records by other means.",
 			 (long long)topic->left_behind, topic->name.len, topic->name.p);
 }

@@ -194,9 +194,11 @@ static void judge_transaction(struct task *t, const struct task_topic *topic, in
 			  id.len < META_NAME_MAX ? id.len : META_NAME_MAX, id.p, index);
 	else if (!findings_of(t)->lacks_transactions && start >= 0 && start < earlier_end &&
 		 status->high_watermark >= earlier_end)
-		check_add(t, FINDING_TRANSACTION, topic->name, "Partition %d has an open transaction of producer %lld "
-			  "from offset %lld on, which no coordinator of the source lists. If it hangs, abort it there "
-			  "with kafka-transactions.sh or \"moldau transactions abort\".", index, (long long)producer,
+		check_add(t, FINDING_TRANSACTION, topic->name, "Partition %d has an open transaction of producer "
+							       "%lld from offset %lld on, which no coordinator of "
+							       "the source lists. If it hangs, abort it there with "
+							       "kafka-transactions.sh or `moldau transactions abort`.",
+			  index, (long long)producer,
 			  (long long)start);
 	else if (status->high_watermark >= earlier_end)		/* otherwise its marker may not be copied yet */
 		check_add(t, FINDING_TRANSACTION, topic->name, "Partition %d has an open transaction of producer %lld.",
@@ -216,7 +218,7 @@ static void judge_partition(struct task *t, const struct task_topic *topic, int3
 		check_add(t, FINDING_PARTITION, topic->name, "Partition %d: %.*s", index, status->reason.len,
 			  status->reason.p);
 	if (!t->source && status->source_end > status->high_watermark)
-		check_add(t, FINDING_LAG, topic->name, "%lld offsets of partition %d were not copied.",
+		check_add(t, FINDING_LAG, topic->name, "Up to %lld records of partition %d were not copied.",
 			  (long long)(status->source_end - status->high_watermark), index);
 	for (int32_t i = 0; i < status->open_producers_n && (status->state != COPY_FAILED || !t->source); i++)
 		judge_transaction(t, topic, index, i);
@@ -231,8 +233,9 @@ static void judge_topic(struct task *t, const struct task_topic *topic)
 			  topic->source_partitions[i].end > topic->source_partitions[i].earlier_end;
 	if (moving > 0)
 		check_add(t, FINDING_PRODUCER, topic->name, "Producers still write to %d of its partitions at the "
-			  "source. "
-			  "Stop them, or exclude the topic with \"moldau mirror alter\".", moving);
+							    "source. Stop them, or exclude the topic with `moldau "
+							    "mirror alter`.",
+			  moving);
 	else if (topic->recent_record_ms > 0)
 		check_add(t, FINDING_RECENT_RECORD, topic->name, "%s", activity_describe_recent(t, topic).p);
 	for (int32_t i = 0; i < topic->partitions; i++)
@@ -255,8 +258,8 @@ static struct str find_group_obstacle(const struct task *t, const struct task_gr
 	if (group->state && group->reason)
 		return str_of(group->reason);
 	if (group->uses_chosen_topic && group->is_used_here && !group->is_share_group)
-		return STR("It has had members here, so its offsets are not copied. Delete it here with "
-			   "\"moldau groups delete\" to have them copied.");
+		return STR("It has had members here, so its offsets are not copied. Delete it here with `moldau "
+			   "groups delete` to have them copied.");
 	if (group->uses_chosen_topic && reported.len > 0)
 		return reported;
 	if (group->uses_chosen_topic && group->is_streams_group && !serves_streams_groups(t))
@@ -289,8 +292,8 @@ static void judge_group(struct task *t, struct task_group *group, const struct m
 
 	group->is_reported_as_moved = is_reported_as_moved(troubled, name);
 	if (group->uses_chosen_topic && group->has_members)
-		check_add(t, FINDING_MEMBERS, name, "It has members at the source. What they read from now on is read "
-			  "again here.");
+		check_add(t, FINDING_MEMBERS, name, "It has members at the source. Records that they consume from "
+						    "now on will be consumed again here.");
 	if (group->uses_chosen_topic && !group->is_selected)
 		check_add(t, FINDING_GROUP, name, "It reads these topics, but the mirror does not select it.");
 	if (!group->is_selected)
@@ -369,7 +372,8 @@ static void judge_lost_offsets(struct task *t)
 		for (int32_t k = 0; k < t->statuses[i]->mirrors_n; k++)
 			lost += t->statuses[i]->mirrors[k].lost_offsets;
 	if (lost > 0)
-		check_add(t, FINDING_LOST_OFFSETS, STR(""), "The source deleted %lld offsets before they were copied.",
+		check_add(t, FINDING_LOST_OFFSETS, STR(""), "The source deleted up to %lld records before they were "
+							    "copied.",
 			  (long long)lost);
 }
 

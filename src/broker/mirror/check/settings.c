@@ -67,7 +67,7 @@ static void add_broker_setting(struct task *t, const struct broker_settings *set
 		break;
 	case SETTING_SAME:
 		inventory_add_copied(t, ITEM_BROKER_SETTING, setting->name,
-				     STR("This cluster's value serves as well."));
+				     STR("This cluster's value works just as well."));
 		break;
 	case SETTING_DIFFERS:
 		inventory_add_not_carried(t, ITEM_BROKER_SETTING, setting->name,
@@ -124,7 +124,7 @@ static void add_topic_setting(struct task *t, const struct task_topic *topic, co
 		inventory_add_left_out(t, ITEM_TOPIC_SETTING, topic->name, str_of(pair));
 	else if (ours || !here)
 		inventory_add_not_carried(t, ITEM_TOPIC_SETTING, topic->name,
-					  "%s is not copied. To have it here, use \"moldau topics alter\".", pair);
+					  "%s is not copied. To set it here, use `moldau topics alter`.", pair);
 	else
 		inventory_add_not_carried(t, ITEM_TOPIC_SETTING, topic->name, "%s has no effect in Moldau.", pair);
 }
@@ -175,7 +175,7 @@ static void take_topic(struct task *t, struct topic_batch *batch, const describe
 		return;
 	if (found->error_code != KAFKA_NONE && t->definition->stored.copy_settings)
 		inventory_add_not_carried(t, ITEM_TOPIC_SETTING, topic->name,
-					  "The source does not tell its settings: %s",
+					  "The source did not return its settings: %s",
 					  kafka_error_text(found->error_code));
 	batch->topics[batch->n] = topic;
 	batch->own[batch->n] = keep_own_settings(t, found);

@@ -283,7 +283,8 @@ static void on_failure(struct download *d, bool is_read)
 	if (++d->failures < TIER_LOST_AFTER) {
 		tier_job_sleep(job, RETRY_US, open_cursor);
 	} else if (is_read && d->accepts_loss && backup_is_bad_object(job->err)) {
-		tier_job_log(job, LOG_ERROR, "records are missing from the backup, and the restore goes on after them",
+		tier_job_log(job, LOG_ERROR, "records are missing from the backup, and the restore continues after "
+					     "them",
 			     " first_offset=", d->offset, NULL);
 		d->failures = 0;
 		d->lost += min(d->cursor.next, d->end) - d->offset;
@@ -321,7 +322,7 @@ static void read_next_run(struct tier_job *job)
 	} else if (d->takes_back && !backup_has_room_to_wait(job->t->env)) {
 		/* The rest of the volume is for the topics that are in use. */
 		report_progress(d, false, "the leader's disk is nearly full");
-		tier_job_fail(job, E_NOSPC, "the volume has too little room", NULL);
+		tier_job_fail(job, E_NOSPC, "the volume has too little free space", NULL);
 	} else {
 		if (d->failures == 0 && tier_now_us(job->t) >= d->reported_us + REPORT_US)
 			report_progress(d, false, "");
@@ -403,7 +404,7 @@ static void begin(struct tier_job *job)
 	backup_bind_cursor(job, &d->cursor);
 	d->reported_us = tier_now_us(job->t);
 	if (!read_plan(d))
-		tier_job_fail(job, E_BAD, "the topic's node does not say what to restore", NULL);
+		tier_job_fail(job, E_BAD, "the topic's metadata does not say what to restore", NULL);
 	else if (d->start < d->end)
 		open_cursor(job);
 	else
@@ -416,7 +417,7 @@ static void release(struct tier_job *job)
 }
 
 const struct tier_job_type backup_download_job = {
-	.failure = "a partition could not be restored: it is tried again",
+	.failure = "a partition could not be restored: retrying",
 	.lane = TIER_LANE_DOWNLOAD,
 	.errors = COUNT_BACKUP_ERRORS,
 	.bytes = sizeof(struct download),

@@ -68,7 +68,8 @@ uint32_t round_choose_expired_points(struct round *r)
 		r->node.oldest_sequence = (int64_t)needed->name.version;
 	/* No later point names the oldest one as missing, so only the quorum can tell that it was there. */
 	if (first > r->node.oldest_sequence)
-		backup_note_damage(r->job.t, r->node.oldest_sequence, "the store has lost the oldest ones");
+		backup_note_damage(r->job.t, r->node.oldest_sequence,
+				   "the backup store has lost the oldest restore points");
 	if (m->damaged_sequence > r->node.damaged_sequence)
 		r->node.damaged_sequence = m->damaged_sequence;
 	return needed ? (uint32_t)(needed - m->snapshots.v) : 0;

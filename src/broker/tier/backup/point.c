@@ -301,7 +301,8 @@ void round_store_point(struct round *r)
 	/* A new manager finds its predecessor by listing the store. A point that the store has lost must still show. */
 	s->previous_sequence = max((int64_t)m->previous.version, r->node.point_sequence);
 	if ((int64_t)m->previous.version < r->node.point_sequence)
-		backup_note_damage(r->job.t, r->node.point_sequence, "the store has lost the newest one");
+		backup_note_damage(r->job.t, r->node.point_sequence,
+				   "the backup store has lost the newest restore point");
 	note_finished(r);
 	/*
 	 * BACKUP-8: it has no entries of the earlier term to fall back on, so it would become the newest point and have

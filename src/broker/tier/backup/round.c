@@ -260,7 +260,7 @@ static void release(struct tier_job *job)
 }
 
 const struct tier_job_type backup_round_job = {
-	.failure = "no restore point could be made: it is tried again",
+	.failure = "no restore point could be made: retrying",
 	.lane = TIER_LANE_BACKUP_UPKEEP,
 	.errors = COUNT_BACKUP_ERRORS,
 	.bytes = sizeof(struct round),

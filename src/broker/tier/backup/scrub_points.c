@@ -312,7 +312,7 @@ static void check_predecessor(struct tier_job *job)
 	struct text text = text_open(detail, sizeof detail);
 
 	if (!listed || listed->name.version < (uint64_t)s->point.snapshot.previous_sequence) {
-		text_add(&text, "the store lacks the one before point_ms=");
+		text_add(&text, "the backup store lacks the restore point before point_ms=");
 		text_i64(&text, backup_name_time_ms(name));
 		backup_note_damage(job->t, s->point.snapshot.previous_sequence, detail);
 	}

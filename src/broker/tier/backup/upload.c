@@ -709,7 +709,7 @@ static void release(struct tier_job *job)
 }
 
 const struct tier_job_type backup_upload_job = {
-	.failure = "a partition could not be backed up: it is tried again",
+	.failure = "a partition could not be backed up: retrying",
 	.lane = TIER_LANE_BACKUP,
 	.errors = COUNT_BACKUP_ERRORS,
 	.bytes = sizeof(struct upload),

@@ -48,7 +48,7 @@ static void fail_or_retry(struct tier_job *job, int err, bool may_succeed)
 {
 	struct commit_frame *f = (struct commit_frame *)job->frame;
 
-	job->reason = "the quorum did not take the change";
+	job->reason = "the quorum did not accept the change";
 	f->attempts++;
 	if (may_succeed && !job->cancelled && f->attempts < ATTEMPTS && !job->t->draining)
 		tier_job_sleep(job, RETRY_US, read_partition);

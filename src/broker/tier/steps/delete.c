@@ -90,7 +90,7 @@ static void continue_deleting(struct tier_job *job)
 {
 	if (job->err != OK) {
 		tier_job_report_failure(job, job->err, COUNT_TIER_DELETE_ERRORS,
-					"objects could not be removed from the store");
+					"objects could not be removed from the bucket");
 		if (job->runner->after_failure)
 			job->runner->after_failure(job);
 	}

@@ -230,7 +230,7 @@ void tier_job_load_last_footer(struct tier_job *job, struct tier_load *load, con
 
 	if (tier_is_placeholder(last) || failures >= TIER_LOST_AFTER) {
 		tier_job_log(job, LOG_ERROR,
-			     "the newest object in the store is damaged or missing: the partition goes on after it",
+			     "the newest object in the bucket is damaged or missing: the partition continues after it",
 			     " first_offset=", last->start, "`moldau health` says what to do.");
 		tier_job_sleep(job, 0, next);
 		return;

@@ -224,7 +224,7 @@ static void begin_footer(struct tier_job *job)
 	if (s->previous_footer)
 		tier_load_release(s->previous_footer);
 	if (!s->builder)
-		tier_job_fail(job, E_BAD, "the producers in the last footer make no sense", NULL);
+		tier_job_fail(job, E_BAD, "the producer state in the last footer is invalid", NULL);
 	else if (o->is_hole)
 		put_hole(o);
 	else
