@@ -195,6 +195,20 @@ Test(policy, a_date_that_does_not_exist_counts_on)
 	cr_assert_eq(date_parse(STR("2099-02-31")), date_parse(STR("2099-03-03")));
 	cr_assert_eq(date_parse(STR("2099-12-31T23:59:60Z")), INT64_C(4102444800));
 	cr_assert_eq(date_parse(STR("2099-12-31T23:59:61Z")), -1);
+	cr_assert_eq(date_parse(STR("1970-01-01T00:00:60+00:01")), 0);
+	cr_assert_eq(date_parse_compact(STR("20991231T235960Z")), INT64_C(4102444800));
+}
+
+Test(policy, any_fraction_in_a_date_is_ignored)
+{
+	static const char *const same[] = {
+		"2100-01-01T00:00.5Z", "2100-01-01T00:00:00.Z", "2100-01-01T01:00.+01:00",
+		"2100-01-01T00:00:00.12345678901234567890123456789012345678901234567890Z"
+	};
+
+	for (size_t i = 0; i < sizeof same / sizeof *same; i++)
+		cr_assert_eq(date_parse(str_of(same[i])), INT64_C(4102444800), "%s", same[i]);
+	cr_assert_eq(date_parse(STR("2100-01-01T00:00.5:30Z")), -1);
 }
 
 static bool opens_to(struct str text, const struct signing_keys *role, const uint8_t *expected)
