@@ -12,37 +12,14 @@
 #include "base/utf8.h"
 #include "base/vector.h"
 
-#define REPLACEMENT_CHARACTER 0xfffd
-
 /* ---- encodings ---- */
-
-static void put_code_point(struct buf *b, uint32_t c)
-{
-	static const uint8_t lead[] = { 0, 0xc0, 0xe0, 0xf0 };
-
-	if (c >= 0xd800 && c <= 0xdfff)
-		c = REPLACEMENT_CHARACTER;
-	int more = (c >= 0x80) + (c >= 0x800) + (c >= 0x10000);
-
-	buf_u8(b, (uint8_t)(lead[more] | c >> (6 * more)));
-	while (more-- > 0)
-		buf_u8(b, (uint8_t)(0x80 | ((c >> (6 * more)) & 0x3f)));
-}
-
-/* The code point of two UTF-16 units; 0: they are not a surrogate pair. */
-static uint32_t join_surrogates(uint32_t high, uint32_t low)
-{
-	bool pair = (high & 0xfc00) == 0xd800 && (low & 0xfc00) == 0xdc00;
-
-	return pair ? 0x10000 + ((high & 0x3ff) << 10) + (low & 0x3ff) : 0;
-}
 
 /* Copies one character as UTF-8 and returns the bytes that it took. A byte that is not UTF-8 counts as Latin-1. */
 static size_t copy_character(struct buf *out, const uint8_t *p, size_t len)
 {
 	uint32_t c = utf8_decode(p, len, &len);
 
-	put_code_point(out, c == UTF8_INVALID ? p[0] : c);
+	text_file_put_code_point(out, c == UTF8_INVALID ? p[0] : c);
 	return len;
 }
 
@@ -80,9 +57,10 @@ static char *unescape(const uint8_t *p, size_t len, bool keep_bytes, size_t *ret
 	for (size_t i = 0; i < len;) {
 		if (read_unicode_escape(p + i, len - i, &unit)) {
 			i += 6;
-			uint32_t pair = read_unicode_escape(p + i, len - i, &low) ? join_surrogates(unit, low) : 0;
+			bool has_next = read_unicode_escape(p + i, len - i, &low);
+			uint32_t pair = has_next ? text_file_join_surrogates(unit, low) : 0;
 
-			put_code_point(&out, pair ? pair : unit);
+			text_file_put_code_point(&out, pair ? pair : unit);
 			i += pair ? 6 : 0;
 			continue;
 		}
@@ -253,11 +231,6 @@ static bool parse_entry(const struct reader *r, struct properties *list)
 int properties_parse(struct properties *list, const char *file, const char *text, size_t len, char *err, size_t cap)
 {
 	char *decoded = text_file_decode(text, len, &len);
-
-	if (!decoded) {
-		snprintf(err, cap, "%s: the C library has no converter for UTF-16; save the file as UTF-8", file);
-		return E_BAD;
-	}
 	struct reader r = { .file = file, .p = decoded, .end = decoded + len, .line = 1 };
 	int rc = OK;
 

@@ -65,6 +65,14 @@ def test_a_managed_cluster_serves_records_over_tls_and_in_the_console():
 
 
 @isolated
+def test_a_settings_file_in_utf16_is_read():
+    cluster = Cluster().start()
+    Path("client.properties").write_text("client.id=café\n", encoding="utf-16")
+    cluster.moldau("topics", "create", "t", "--command-config", "client.properties")
+    assert "t" in cluster.moldau("topics", "list").stdout.split()
+
+
+@isolated
 def test_workers_are_confined_and_a_new_release_takes_over():
     cluster = Cluster().start()
     cluster.moldau("topics", "create", "t")

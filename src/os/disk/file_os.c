@@ -34,8 +34,6 @@ char *file_read_text(const char *path, size_t *ret_len)
 	fclose(f);
 	if (error == 0)
 		text = text_file_decode(raw.p ? (const char *)raw.p : "", raw.len, &len);
-	if (error == 0 && !text)
-		error = EILSEQ;
 	buf_release(&raw);
 	if (ret_len)
 		*ret_len = len;
