@@ -86,7 +86,7 @@ def test_a_broker_keeps_a_volume_that_does_not_mount_if_it_has_the_only_replica_
         kubectl("uncordon", machine)
         cluster.wait_for_operation("UPDATE_COMPLETE", "quorum-1", "the old one does not mount")
         time.sleep(WAIT_S)      # for a wrong replacement to show
-        assert "too few copies" in problems_of(cluster)["node_waits"]
+        assert "too few in-sync replicas elsewhere" in problems_of(cluster)["node_waits"]
         assert claims_of(cluster.pod("broker-1")) == claims
         cluster.delete()
 

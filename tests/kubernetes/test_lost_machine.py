@@ -58,7 +58,7 @@ def lose_machine(site, metal, cluster, spares, judge):
     judge.go_on_without_host()
     kubectl("uncordon", *spares)
     for node in ("broker-2", "quorum-2"):
-        cluster.wait_for_operation("UPDATE_COMPLETE", node, "the machine of the old one is gone")
+        cluster.wait_for_operation("UPDATE_COMPLETE", node, "the old volume's machine is gone")
         assert cluster.pod(node)["spec"]["nodeName"] == "zone-b-2"
     metal.wait("the cluster is healthy", lambda: not problems_of(cluster))
     say(f"healthy {time.monotonic() - lost_at:.0f} s after the loss")

@@ -19,7 +19,7 @@ def drain_until_placeholders_wait(site, cluster):
                    for condition in pod["status"].get("conditions", []))
     kubectl("drain", DRAINED, "--delete-emptydir-data", "--timeout", "10m")
     site.wait("both placeholders find no machine", lambda: count_waiting() == 2)
-    site.wait("health says why", lambda: "is away; the volume is kept until there is another place"
+    site.wait("health says why", lambda: "is unavailable; the volume is kept until another machine is available"
               in problems_of(cluster).get("node_waits", ""))
 
 
@@ -47,13 +47,13 @@ def test_a_node_keeps_its_volume_until_it_has_a_place_apart_from_its_peers(site)
     drain_until_placeholders_wait(site, cluster)
     add_volumes(site, "zone-b-2", 10, 20)
     for node in nodes:
-        cluster.wait_for_operation("UPDATE_COMPLETE", node, "the machine of the old one is gone")
+        cluster.wait_for_operation("UPDATE_COMPLETE", node, "the old volume's machine is gone")
         assert cluster.pod(node)["spec"]["nodeName"] == "zone-b-2"
     site.wait("the old claims are gone", lambda: len(claim_ids(cluster)) == 6 and not problems_of(cluster))
 
     kubectl("delete", "pvc", "--wait=false", "-l", f"moldau/cluster=static,moldau/node={max(nodes)}")
     site.wait("health names the machine with two quorum nodes",
-              lambda: "zone-a-1 has quorum-" in problems_of(cluster).get("depends_on_one_machine", ""))
+              lambda: "zone-a-1 runs quorum-" in problems_of(cluster).get("depends_on_one_machine", ""))
     load.verify()
     kubectl("uncordon", DRAINED)
     cluster.delete()

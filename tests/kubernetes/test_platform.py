@@ -204,7 +204,7 @@ def test_a_template_that_never_serves_costs_one_node_of_one_cluster_and_is_undon
 def test_a_template_with_which_a_broker_is_killed_later_reaches_no_other(site, cluster, load):
     before = pod_uids(cluster)
     upgrade(site, "--set", "nodes.brokerTemplate.metadata.labels.memory=low,control.settings.change-trial-s=900")
-    cluster.wait_for_operation("UPDATE_POD_TEMPLATE UPDATE_IN_PROGRESS", "broker-1 has to serve for a while")
+    cluster.wait_for_operation("UPDATE_POD_TEMPLATE UPDATE_IN_PROGRESS", "broker-1 must run successfully")
     site.machines.find(cluster.pod("broker-1")["metadata"]["name"]).run_out_of_memory()
     cluster.wait_for_operation("UPDATE_POD_TEMPLATE UPDATE_FAILED", "OOMKilled", "was rolled back")
     assert [node for node, uid in pod_uids(cluster.wait_until_well()).items() if uid != before[node]] == ["broker-1"]

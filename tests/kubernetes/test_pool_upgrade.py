@@ -92,7 +92,7 @@ def test_a_broker_moves_without_its_only_copy_and_can_return_to_it(site):
         for zone in ZONES[:2]:
             pool.add_machine(zone)
         evict(pool, cluster.pod("broker-2"))
-        cluster.wait_for_operation("HEAL_BROKER UPDATE_COMPLETE", "broker-2", "the machine of the old one is gone")
+        cluster.wait_for_operation("HEAL_BROKER UPDATE_COMPLETE", "broker-2", "the old volume's machine is gone")
 
         old, = claims("broker-1")
         evict(pool, cluster.wait_until_well().pod("broker-1"))

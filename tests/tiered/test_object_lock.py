@@ -116,7 +116,7 @@ def test_the_newest_point_stays_locked_and_comes_back_from_behind_delete_markers
     (script,) = shell_blocks(TOP / "docs/operating/backup-bucket.md", "run by tests/tiered/test_object_lock.py")
     done = subprocess.run(["bash", "-e", "-c", script], cwd=tmp_path, capture_output=True, text=True, timeout=120,
                           env={"PATH": f"{BUILD}:/usr/bin:/bin"}, check=False)
-    assert done.returncode == 0 and "is whole" in done.stdout, done.stdout + done.stderr
+    assert done.returncode == 0 and "is intact" in done.stdout, done.stdout + done.stderr
 
 
 def test_overwritten_objects_come_back(s3, start):

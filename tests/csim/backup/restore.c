@@ -221,7 +221,7 @@ static void show_progress(void *ctx, const char *line)
 /* The message is about offsets that the operator had given up, or that the tier itself had reported as unreadable. */
 static bool had_given_up(struct str topic, int32_t partition, const char *message)
 {
-	const char *words = "no object has the offsets from ", *found = strstr(message, words);
+	const char *words = "no object contains the offsets from ", *found = strstr(message, words);
 	int64_t offset = found ? strtoll(found + strlen(words), NULL, 10) : INT64_MAX;
 
 	for (const struct partition *p = world.partitions; p < world.partitions + world.n_partitions; p++)

@@ -64,7 +64,7 @@ def test_a_port_behind_a_firewall_is_a_problem():
        f"nft add rule inet wall in tcp dport {ports[2]} reject with tcp reset")
     found = health.report(cluster)
     assert found["problems"] == [
-        f"broker 2 takes no connections at OUTER://127.0.0.2:{ports[2]}, although other brokers do"]
+        f"broker 2 accepts no connections at OUTER://127.0.0.2:{ports[2]}, although other brokers do"]
     assert found["details"][0]["code"] == "listener_unreachable"
     sh(f"nft add rule inet wall in tcp dport {cluster.brokers[2].port} drop")
     assert health.wait_for_problem(cluster, "broker_unreachable")["number"] == 2
@@ -104,7 +104,7 @@ def test_certificates_and_their_authority_warn_before_they_expire(tmp_path):
         issue(age_days=790, days=825)
         health.wait_until_gone(cluster, "certificate_expiring", "certificate_expired")
         reissue_authority(age_days=3640, days=3650)
-        assert "the authority /CN=ca" in health.wait_for_problem(cluster, "certificate_expiring")["message"]
+        assert "the CA /CN=ca" in health.wait_for_problem(cluster, "certificate_expiring")["message"]
         cluster.finish()
     finally:
         cluster.kill_all()

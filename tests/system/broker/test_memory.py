@@ -145,7 +145,7 @@ def test_a_broker_with_less_memory_keeps_its_offsets_and_producers(replicated):
 @pytest.mark.parametrize("settings, status, text", [
     (["broker.rack=" + "r" * 1025], 2, "The value of broker.rack has 1025 bytes. Shorten it to at most 1024"),
     (["broker.rack=" + "r" * 1024], 0, "the settings are valid"),
-    ([f"memory.bytes={256 * MIB}", "workers=8"], 0, "256 MiB of memory are too little for workers=8"),
+    ([f"memory.bytes={256 * MIB}", "workers=8"], 0, "256 MiB of memory is too little for workers=8"),
 ], ids=["long", "longest", "workers"])
 def test_the_check_of_the_settings(tmp_path, settings, status, text):
     settings = ["node.id=1", f"log.dirs={tmp_path}", "listeners=PLAINTEXT://127.0.0.1:0", *settings]

@@ -250,7 +250,7 @@ def test_an_agent_with_much_to_do_is_not_taken_for_stuck():
             c.sendall(struct.pack(">i", len(body)) + body)
         for c in conns:
             c.recv(1)
-        if "does not answer and is killed" in pair.log():	# encoding one response of 48 MiB is a single step
+        if "does not respond and is killed" in pair.log():	# encoding one response of 48 MiB is a single step
             raise Late(pair.log())
         assert pair.pids("agent") == agent, pair.log()
     finally:
@@ -319,7 +319,7 @@ def test_a_table_of_another_size_is_made_anew_from_the_logs(pair):
     pair.moldau("topics", "create", "u", "--partitions", "20")
     pair.kill_broker()
     pair.start_broker("partitions.max=16")
-    wait_for("it says so", lambda: "no room for a partition in the table" in pair.log(True))
+    wait_for("it says so", lambda: "no room for a partition in the partition table" in pair.log(True))
     health.wait_for_problem(pair, "partition_limit")
     assert metadata(pair.port)
 
@@ -334,7 +334,7 @@ def test_a_table_of_another_release_is_made_anew_from_the_logs(pair):
         f.write(struct.pack("<I", 2))
     pair.start_broker()
     wait_for("all is there", lambda: ends(pair, "t", 2) == [10, 10], 30)
-    assert 'msg="the partition table is made anew" detail="it was another release\'s"' in pair.log(True)
+    assert 'msg="the partition table is rebuilt" detail="another release wrote it"' in pair.log(True)
     assert "cannot be trusted" not in pair.log(True)
 
 
@@ -350,7 +350,7 @@ def test_replicas_whose_topic_went_meanwhile_are_put_aside(pair):
     half = f"{logs}/half-0.AQIDBAAAAAAAAAAAAAAAAA-delete"	# killed while it was deleted
     shutil.copytree(f"{logs}/gone-0", half)
     pair.start_broker()
-    wait_for("they are put aside", lambda: "were put aside" in pair.log(True))
+    wait_for("they are put aside", lambda: "were set aside" in pair.log(True))
     assert re.search(r'detail="folders=3 first=[^"]*/gone-\d\.[\w-]{22}-stray"', pair.log(True)), pair.log(True)
     assert len([x for x in os.listdir(logs) if x.startswith("gone-") and x.endswith("-stray")]) == 3
     assert all(os.path.isdir(f"{logs}/kept-{i}") for i in range(3))
@@ -383,7 +383,7 @@ def test_a_quorum_restored_from_a_copy_costs_no_records(pair, topics):
         pair.moldau("topics", "create", name, "--partitions", "2")
     write_records(pair, "lost", 2, 20)
     restore_quorum(pair)
-    wait_for("they are put aside", lambda: "were put aside" in pair.log(), 30)
+    wait_for("they are put aside", lambda: "were set aside" in pair.log(), 30)
     assert "the quorum has an older state than before" in pair.log()
     stray = [x for x in os.listdir(logs) if x.startswith("lost-") and x.endswith("-stray")]
     assert len(stray) == 2, os.listdir(logs)
@@ -405,7 +405,7 @@ def test_a_forced_quorum_costs_no_records_whatever_others_did_to_it(pair):
     for _ in range(3):
         assert pair.q("set", "/topics", "").startswith("ok")
     os.kill(agent, signal.SIGCONT)
-    wait_for("they are put aside", lambda: "were put aside" in pair.log(), 30)
+    wait_for("they are put aside", lambda: "were set aside" in pair.log(), 30)
     assert pair.moldau("topics", "create", "new") and pair.metrics()["moldau_partition_table_resets_total"] == 1
 
 
@@ -478,10 +478,10 @@ def test_foreign_and_newer_folders_are_refused(pair):
     path = f"{pair.dir}/broker/meta.properties"
     good = open(path).read()
     for change, words in (
-            (lambda t: re.sub("node.id=1", "node.id=7", t), ["belongs to another broker", "folder: 7", "broker: 1"]),
-            (lambda t: re.sub(r"version=\d+", "version=99", t), ["a newer release wrote the log folder"]),
+            (lambda t: re.sub("node.id=1", "node.id=7", t), ["belongs to another broker", "directory: 7", "broker: 1"]),
+            (lambda t: re.sub(r"version=\d+", "version=99", t), ["a newer release wrote the log directory"]),
             (lambda t: re.sub("cluster.id=.*", "cluster.id=AAAAAAAAAAAAAAAAAAAAAA", t), ["another cluster", "AAAAAAAAAAAAAAAAAAAAAA"]),
-            (lambda t: "rubbish\n", ["makes no sense"])):
+            (lambda t: "rubbish\n", ["is malformed"])):
         open(path, "w").write(change(good))
         refused(pair, status=3, words=words)
         assert open(path).read() == change(good), "a refused folder was written to"
@@ -489,14 +489,14 @@ def test_foreign_and_newer_folders_are_refused(pair):
     path = f"{pair.dir}/broker/moldau-checkpoint.1"
     good, newer = open(path, "rb").read(), struct.pack("<II36xI", 0x4b434c4d, 2, 0x26fc6785)      # a head alone, with its checksum
     open(path, "wb").write(newer)
-    refused(pair, status=3, words=["a newer release wrote the log folder", "has version 2"])
+    refused(pair, status=3, words=["a newer release wrote the log directory", "has version 2"])
     assert open(path, "rb").read() == newer, "a refused folder was written to"
     open(path, "wb").write(good)
-    refused(pair, "cluster.id=BBBBBBBBBBBBBBBBBBBBBB", status=3, words=["cluster.id of the folder", "broker: BBBBBB"])
+    refused(pair, "cluster.id=BBBBBBBBBBBBBBBBBBBBBB", status=3, words=["cluster.id of the directory", "broker: BBBBBB"])
     # The quorum of another cluster at the known address.
     pair.end(pair.quorum)
     pair.start_quorum("other")
-    refused(pair, status=3, words=["the quorum is another cluster's", "quorum.bootstrap"])
+    refused(pair, status=3, words=["the quorum belongs to another cluster", "quorum.bootstrap"])
     pair.end(pair.quorum)
     pair.start_quorum()
     pair.start_broker()
@@ -516,8 +516,8 @@ def test_busy_ports_and_folders_are_refused(pair):
     with tempfile.TemporaryDirectory() as other:
         free = f"listeners=PLAINTEXT://127.0.0.1:{free_port()}"
         metrics = f"metrics.listeners=127.0.0.1:{free_port()}"
-        refused(pair, free, metrics, f"run.dir={other}", status=1, words=["another broker uses this folder", "log.dirs"])
-        refused(pair, free, metrics, f"log.dirs={other}", status=1, words=["another broker uses this folder", "run.dir"])
+        refused(pair, free, metrics, f"run.dir={other}", status=1, words=["another broker uses this directory", "log.dirs"])
+        refused(pair, free, metrics, f"log.dirs={other}", status=1, words=["another broker uses this directory", "run.dir"])
     assert metadata(pair.port), "the running one was disturbed"
 
 
@@ -591,13 +591,13 @@ def test_a_quorum_that_is_not_there_is_told(pair):
 def test_wrong_settings_and_missing_rights_are_refused(pair):
     refused(pair, "log.retention.hour=3", status=2, words=["unknown setting log.retention.hour", "did you mean log.retention.hours?"])
     refused(pair, "workers=many", status=2, words=["workers"])
-    refused(pair, f"log.dirs={pair.dir}/a,{pair.dir}/b", status=2, words=["log.dirs names more than one folder", "cannot be spread"])
+    refused(pair, f"log.dirs={pair.dir}/a,{pair.dir}/b", status=2, words=["log.dirs names more than one directory", "cannot be spread"])
     refused(pair, f"listeners=SSL://127.0.0.1:{pair.port}", status=2, words=["listener SSL", "ssl.keystore.location"])
     refused(pair, "authorizer.class.name=Any", status=2, words=["cannot be loaded"])
-    refused(pair, "quorum.bootstrap=127.0.0.1", status=2, words=["quorum.bootstrap is HOST:PORT", "not 127.0.0.1"])
+    refused(pair, "quorum.bootstrap=127.0.0.1", status=2, words=["quorum.bootstrap must be HOST:PORT", "not 127.0.0.1"])
     refused(pair, "quorum.bootstrap=", status=2, words=["quorum.bootstrap names no node"])
-    refused(pair, "quorum.tls.ca=/ca.pem", status=2, words=["quorum.tls.key and quorum.tls.ca go together"])
-    for args, word in ((["--set", f"log.dirs={pair.dir}/a,{pair.dir}/b"], "more than one folder"), (["-c", pair.dir], "Is a directory"),
+    refused(pair, "quorum.tls.ca=/ca.pem", status=2, words=["quorum.tls.key and quorum.tls.ca must be set together"])
+    for args, word in ((["--set", f"log.dirs={pair.dir}/a,{pair.dir}/b"], "more than one directory"), (["-c", pair.dir], "Is a directory"),
                        (["--sett", "workers=2"], "--sett: not an option"), (["-c"], "its value is missing")):
         refused(pair, status=2, words=[word], command=[*pair.command()[:1], "-n", "--set", "node.id=1", *args])
     open(f"{pair.dir}/plain", "w").close()
@@ -608,7 +608,7 @@ def test_wrong_settings_and_missing_rights_are_refused(pair):
         os.makedirs(f"{pair.dir}/broker", 0o700, exist_ok=True)
         os.chown(pair.run_dir, 65534, 65534)
         nobody = ["setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups"]
-        refused(pair, status=1, words=["cannot write to a folder", "Permission denied"], command=nobody + pair.command())
+        refused(pair, status=1, words=["cannot write to a directory", "Permission denied"], command=nobody + pair.command())
         open(f"{pair.dir}/broker/.lock", "w").close()		# as when it was started as root once
         os.chown(f"{pair.dir}/broker", 65534, 65534)
         refused(pair, status=1, words=[f'detail="{pair.dir}/broker/.lock"', "Permission denied"], command=nobody + pair.command())
@@ -874,7 +874,7 @@ def ends(pair, topic, partitions):
 
 
 def table_is_made_anew(pair, before):
-    wait_for("the table is made anew", lambda: pair.log().count("the partition table is made anew") > before, 20)
+    wait_for("the table is made anew", lambda: pair.log().count("the partition table is rebuilt") > before, 20)
     wait_for("clients are served", lambda: metadata(pair.port))
 
 
@@ -971,7 +971,7 @@ def test_without_a_tmpfs_the_table_is_kept_by_the_supervisor():
             wait_for(role + " is replaced", lambda: victim not in pair.pids() and pair.pids(role))
         wait_for("clients are served", lambda: metadata(pair.port))
         write_records(pair, "t", 4, 100)
-        assert "the partition table is made anew" not in pair.log()
+        assert "the partition table is rebuilt" not in pair.log()
         pair.kill_broker()
         pair.start_broker()
         wait_for("all is there", lambda: ends(pair, "t", 4) == [50] * 4)
@@ -1130,8 +1130,8 @@ def status_of(pid):
 def test_children_give_up_what_they_do_not_need(pair):
     pair.start()
     wait_for("all serve", lambda: 'msg="serving"' in pair.log())
-    if "no filter of system calls" in pair.log():
-        pytest.skip("no filter of system calls in this kernel or build")
+    if "no seccomp filter" in pair.log():
+        pytest.skip("no seccomp filter in this kernel or build")
     dac_override_fowner = 1 << 1 | 1 << 3
     for pid in pair.pids():
         st = status_of(pid)

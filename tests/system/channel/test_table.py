@@ -76,7 +76,7 @@ def test_a_letter_from_before_a_rollback_is_not_delivered_although_an_erased_one
     lake.set_current("db.t", earlier)
     channel.settings["value.converter"] = "string"
     channel.start().wait_status("it is read again", lambda status: (status["rows"], status["dead_letters"]) == (2, 1))
-    assert "rolled back past 1 letters" in channel.redeliver("once")["redelivery_refusal"]
+    assert "rolled back past 1 dead letters" in channel.redeliver("once")["redelivery_refusal"]
     assert lake.count_rows("db.t") == 2
 
 

@@ -134,7 +134,7 @@ def test_records_are_deleted_only_with_the_topics_name(shop, name, change, words
 
 @pytest.mark.parametrize("part, words", [
     ("topics: {wide: {replication-factor: 9}}", "-:3: the cluster refuses the change of wide"),
-    ("topics: {fixed: {partitions: 1}}", "cannot lose any"),
+    ("topics: {fixed: {partitions: 1}}", "cannot be reduced"),
     ("topics: {fixed: {replication-factor: 2}}", "replication factor 1, not 2"),
     ("topics: {fixed: {config: {retention.sm: 1}}}", '-:3: unknown topic setting "retention.sm"; did you mean'),
     ("topics: {fixed: {config: {segment.bytes: 1}}}", "INVALID_CONFIG"),
@@ -344,7 +344,7 @@ def test_the_manual(shop, tmp_path):
         return manual.Example(page, "CI", "", script).execute(cwd=tmp_path, env=environment)
 
     assert run_job(scripts[0], "ci-plan").returncode == 1
-    assert "cannot lose any" in (tmp_path / "summary").read_text()
+    assert "cannot be reduced" in (tmp_path / "summary").read_text()
     (tmp_path / "kafka/all.yaml").write_text(first.replace("partitions: 6", "partitions: 12"))
     assert run_job(scripts[0], "ci-plan").returncode == 0
     assert "+ user accounting: Allow Read on Topic refunds" in (tmp_path / "summary").read_text()

@@ -282,9 +282,9 @@ def test_top_in_a_terminal(replicated):
         with subprocess.Popen([f"{BUILD}/moldau", "top", "--bootstrap", cluster.bootstrap], stdin=theirs,
                               stdout=theirs) as top:
             try:
-                see(b"By bytes")
+                see(b"Sorted by bytes")
                 os.write(ours, b"e")
-                see(b"By errors")
+                see(b"Sorted by errors")
                 end(top)
                 assert top.wait(60) == 0
             finally:

@@ -38,15 +38,15 @@ def cluster():
     ("topcis list", 'did you mean "topics"'), ("topics lst", 'did you mean "list"'), ("groups descrbe g", 'did you mean "describe"'),
     ("quorum stauts", 'did you mean "status"'), ("log dmp x", 'did you mean "dump"'), ("topics", "topics add-partitions TOPIC"),
     ("topics list hello", 'unexpected argument "hello"'), ("topics create", "an argument is missing"),
-    ("quorum remove", "usage: moldau quorum remove ID"), ("quorum remove one", "is a number"), ("quorum get a", "begins with /"),
+    ("quorum remove", "usage: moldau quorum remove ID"), ("quorum remove one", "must be a number"), ("quorum get a", "must begin with /"),
     ("quorum set /a", "usage: moldau quorum set PATH VALUE"), ("version x", 'unexpected argument "x"'),
-    ("topics list --bootstrap 127.0.0.1:abc", "a port from 1 to 65535"), ("topics list --bootstrap :9092", "is HOST:PORT"),
-    ("topics list --bootstrap h1:9092,h2:0", "a port from 1 to 65535"), ("topics list --bootstrap PLAINTEXT://h1:9092", "is HOST:PORT"),
-    ("consume x --partition 0 --offset 3 --from-beginning", "Leave --offset or"), ("quorum set /a b --create --version 3", "Leave --create or"),
-    ("quorum get /a --tls-ca ca.pem", "go together"),
+    ("topics list --bootstrap 127.0.0.1:abc", "a port from 1 to 65535"), ("topics list --bootstrap :9092", "must be HOST:PORT"),
+    ("topics list --bootstrap h1:9092,h2:0", "a port from 1 to 65535"), ("topics list --bootstrap PLAINTEXT://h1:9092", "must be HOST:PORT"),
+    ("consume x --partition 0 --offset 3 --from-beginning", "only one of --offset"), ("quorum set /a b --create --version 3", "Leave --create or"),
+    ("quorum get /a --tls-ca ca.pem", "must be given together"),
     ("topics list --bootstrap [::1]:0", "a port from 1 to 65535"), ("topics list --ouptut json", "did you mean --output"),
-    ("topics create x -partitions 3", "did you mean --partitions"), ("topics alter x --partitions 6", "is for create, add-partitions"),
-    ("topics describe x --config a=b", "is for create, alter"), ("consume x -m", "did you mean --match-"),
+    ("topics create x -partitions 3", "did you mean --partitions"), ("topics alter x --partitions 6", "is only for create, add-partitions"),
+    ("topics describe x --config a=b", "is only for create, alter"), ("consume x -m", "did you mean --match-"),
     ("quorum get / --quorum foo", "HOST:PORT"), ("dev extra", "takes no arguments"), ("dev --set nonsense", "NAME=VALUE"), ("dev --set log.retention.hour=1", "log.retention.hours"),
     ("dev --set num.partitions=x", "num.partitions"), ("dev --set authorizer.class.name=x", "cannot be loaded"), ("dev --workers 99", "from 1 to 48"),
     ("dev --set listeners=PLAINTEXT://127.0.0.1:9095", "--port"), ("dev --port 9095 --set listeners=PLAINTEXT://127.0.0.2:9095", "--port"),
@@ -66,7 +66,7 @@ def test_nobody_there_is_said_at_once():
 def test_topics(cluster):
     r = cluster.moldau("topics", "create", "cmd-a", "--partitions", "2", "--config", "retention.ms=1234567")
     assert r.stdout == "created cmd-a (2 partitions)\n"
-    assert cluster.moldau("topics", "create", "cmd-a", "--if-not-exists").stdout == "cmd-a is there already\n"
+    assert cluster.moldau("topics", "create", "cmd-a", "--if-not-exists").stdout == "cmd-a already exists\n"
     r = cluster.moldau("topics", "create", "cmd-a", "--if-not-exists", "--output", "json")
     assert json.loads(r.stdout) == {"exists": "cmd-a"}
     text = cluster.moldau("topics", "describe", "cmd-a").stdout
@@ -114,7 +114,10 @@ def test_a_refusal_tells_the_next_step(cluster):
         assert r.returncode == 1 and said in r.stderr, r
     cluster.moldau("topics", "create", "narrow", "--config", "max.message.bytes=100")
     r = cluster.moldau("produce", "narrow", stdin="0123456789\n" * 20, check=False)
-    assert r.returncode == 1 and "fewer records a batch" in r.stderr and "max.message.bytes" in r.stderr, r
+    assert r.returncode == 1 and "fewer records per batch" in r.stderr and "max.message.bytes" in r.stderr, r
+    assert "records from lines 1 to 20 was refused" in r.stderr, r
+    r = cluster.moldau("produce", "narrow", "--batch", "1", stdin="a\n" + "x" * 200 + "\n", check=False)
+    assert r.returncode == 1 and "the record on line 2 was refused" in r.stderr, r
     r = moldau("quorum", "status", "--quorum", f"127.0.0.1:{free_port()}")
     assert r.returncode == 3 and "moldau dev prints them" in r.stderr, r
 
@@ -275,10 +278,10 @@ def test_output_that_cannot_be_written_is_told(cluster):
                  ["consume", "cmd-o", "--from-beginning", *at]):
         with open("/dev/full", "w") as full:
             r = subprocess.run([MOLDAU, *args], stdout=full, stderr=subprocess.PIPE, text=True, timeout=scaled(30))
-        assert r.returncode == 1 and "could be written" in r.stderr, (args, r)
+        assert r.returncode == 1 and "could not be written" in r.stderr, (args, r)
         r = subprocess.run([MOLDAU, *args], stderr=subprocess.PIPE, text=True,
                            timeout=scaled(30), preexec_fn=lambda: os.close(1))
-        assert r.returncode == 1 and "could be written" in r.stderr, (args, r)
+        assert r.returncode == 1 and "could not be written" in r.stderr, (args, r)
 
 
 def topic_lines(cluster, topic):
@@ -611,7 +614,7 @@ def test_a_restore_without_a_store_says_that_there_is_no_backup():
     c = Cluster("--set", "remote.log.storage.system.enable=false").start()
     try:
         r = c.moldau("topics", "restore", "orders", "--at", "1h", check=False)
-        assert r.returncode == 1 and "no store, and so no backup" in r.stderr, r
+        assert r.returncode == 1 and "no backup store, and so no backup" in r.stderr, r
         assert "moldau clusters set-backup" in c.moldau("backup", "status", check=False).stdout
     finally:
         c.finish()

@@ -168,11 +168,11 @@ def test_a_correction_of_the_decoded_text_is_sent_or_refused(cluster, mock):
     assert send(avro, {"n": 1}, *known)[:2] == (0, [framed(order, big + b"\2")])
     assert send(proto, {"sku": "b"}, *known)[:2] == (0, [framed(ids["proto"], b"\4\2\0\x0a\1b")])
     assert send(avro, {"n": 1}, *known, "--raw")[:2] == (0, values[:1])
-    assert "would be lost" in send(avro, {"n": 1})[2]
+    assert "were ignored" in send(avro, {"n": 1})[2]
     for record, change, said in [
         (avro, {"n": "x"}, "n: expected int"),
         (avro, {"id": 2**59}, "may have rounded"),
-        (text, {"id": 2}, "--value-schema sends the one"),
+        (text, {"id": 2}, "--value-schema sends the decoded text"),
     ]:
         status, sent, errors = send(record, change, *known)
         assert (status, sent) == (1, []) and said in errors, errors
@@ -231,7 +231,7 @@ def test_formats_have_rpks_modifiers(cluster):
         r = dump(cluster, topic, "-f", wrong)
         assert (r.returncode, r.stdout) == (2, "") and wrong in r.stderr
     r = dump(cluster, topic, "-f", "%v{unpack[i]}")
-    assert (r.returncode, r.stdout) == (1, "00ff") and "shorter than the layout" in r.stderr
+    assert (r.returncode, r.stdout) == (1, "00ff") and "shorter than the unpack layout" in r.stderr
 
 
 def test_unpack_reads_what_struct_reads(cluster):
@@ -444,7 +444,7 @@ def test_no_option_or_name_is_passed_over(cluster):
         (["configs", "reset", "--topic", topic, "retension.ms"], 1, "retension.ms"),
         (["groups", "reset", "g", "--topic", topic, "--to-offset", "9"], 0, "the nearest is 1"),
         (["users", "set", "al"], 2, "UTF-16"),
-        (["produce", topic, "-K", ":"], 0, "1 had no key"),
+        (["produce", topic, "-K", ":"], 0, "lacks the separator: 1"),
     ]:
         r = cluster.moldau(*arguments, stdin="p\0w\0", check=False)
         assert r.returncode == status and said in r.stderr, (arguments, r.stderr)

@@ -119,7 +119,7 @@ def test_a_node_starts_without_its_volume_only_after_an_explicit_step(sysv):
     shutil.rmtree(f"{sysv.dir}/broker")
     os.rename(f"{sysv.dir}/broker.volume", f"{sysv.dir}/broker")
     status, said = sysv.do("broker", "start")
-    assert status == 1 and "is not the directory that this node had" in said, said
+    assert status == 1 and "is not this node's previous directory" in said, said
 
 
 KILLED = 'msg="the server is frozen and is killed"'

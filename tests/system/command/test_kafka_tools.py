@@ -164,7 +164,7 @@ def test_a_user_of_kafka_configs_logs_in_by_a_jaas_file():
             refused = as_carol(tool + " --topic other")
             assert refused.returncode == 1 and "TopicAuthorizationException" in refused.stderr, refused
         for refused in as_carol("kafka-topics --list", "wrong"), as_carol("kafka-topics --list", properties=login):
-            assert refused.returncode == 1 and "Check the file of --command-config" in refused.stderr, refused
+            assert refused.returncode == 1 and "Check the --command-config file" in refused.stderr, refused
     finally:
         cluster.finish()
 

@@ -171,7 +171,7 @@ def test_a_volume_that_cannot_keep_the_records_stops_the_start():
     assert start(variables).wait(scaled(60)) == 2 and "the data of Apache Kafka" in log()
     variables = mount_volume("closed")
     sh("mount -o remount,bind,ro closed")
-    assert start(variables).wait(scaled(60)) == 2 and "cannot write to the volume" in log()
+    assert start(variables).wait(scaled(60)) == 2 and "cannot write to the data volume" in log()
     assert not Path("moldau-data").exists()
 
 

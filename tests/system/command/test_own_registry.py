@@ -144,7 +144,7 @@ def test_a_cluster_without_a_registry_says_so():
 def test_moldau_dev_leaves_a_port_alone_that_is_in_use():
     with socket.create_server(("127.0.0.1", 8081)), ControlPlane(dev=True) as plane:
         wait_for("the broker", lambda: "\nready " in Path("log").read_text())
-        assert "stays off" in Path("log").read_text() and "\nregistry " not in Path("log").read_text()
+        assert "registry is not started" in Path("log").read_text() and "\nregistry " not in Path("log").read_text()
         assert "runs no schema registry" in plane.run(f"{BUILD}/moldau", "schemas", "list").stderr
         assert "in use" in plane.run(f"{BUILD}/moldau", "dev", "--dir", "other", "--port", "9192",
                                      "--registry-port", "8081").stderr

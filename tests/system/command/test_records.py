@@ -106,10 +106,10 @@ def test_records_are_formatted(cluster):
         ("consume t --from 2026-02-30", "is a time"),
         ("consume t --from 1790000000", "is a time"),
         ("consume t -g g --last 1", "groups reset"),
-        ("consume t:x", "a partition is a number"),
+        ("consume t:x", "a partition must be a number"),
         ("consume t --isolation maybe", "committed or uncommitted"),
         ("consume t -X oops", "NAME=VALUE"),
-        ("topics delete-records t", "wants one of"),
+        ("topics delete-records t", "needs exactly one of"),
         ("produce t --input csv", "lines or json"),
     ],
 )
@@ -155,7 +155,7 @@ def test_aborted_and_open_transactions_are_marked_or_left_out(cluster):
     copy = cluster.moldau(
         "produce", "txn-copy", "-f", "json", stdin="\n".join(map(json.dumps, records(cluster, "txn")))
     )
-    assert "left out 2" in copy.stderr and lines(cluster, "consume", "txn-copy", *ALL) == ["b1", "a2", "b2"]
+    assert "aborted transactions: 2" in copy.stderr and lines(cluster, "consume", "txn-copy", *ALL) == ["b1", "a2", "b2"]
     b.abort_transaction(30)
 
 

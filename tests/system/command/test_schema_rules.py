@@ -172,7 +172,7 @@ def test_a_well_known_file_can_be_registered(process):
     ("AVRO", record(field("a", "string", default=None)), "R.a: its default is null"),
     ("AVRO", record(field("a", ["int", "int"])), 'a: the union lists "int" twice'),
     ("AVRO", record(field("a", enum("A")), field("b", enum("B"))), "the type E is defined twice"),
-    ("AVRO", enum("A", default="B"), "none of its symbols"),
+    ("AVRO", enum("A", default="B"), "not one of its symbols"),
     ("JSON", {"properties": {"a": {"type": "text"}}}, "properties.a.type: it must be null, boolean"),
     ("JSON", {"items": [{"$ref": "other.json"}]}, r'items\[0\]: the \$ref "other.json" names no schema'),
     ("JSON", {"required": True}, "required: it must be an array"),

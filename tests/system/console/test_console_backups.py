@@ -58,22 +58,22 @@ def test_a_topic_is_deleted_restored_and_taken_back():
         browser.see("The backup keeps the topic for 7 d.", "dialog")
         browser.submit("Delete", confirmation="orders")
         browser.click("Restore orders")
-        browser.see("2 offsets in 1 partition", "dialog")
+        browser.see("2 records in 1 partition", "dialog")
         browser.submit("Restore")
-        browser.see("with 2 offsets", ".restores")
+        browser.see("with 2 records", ".restores")
         assert read(shop) == "one\ntwo\n"
 
         wait_backed_up(shop)
         browser.open("/clusters/shop/topics/orders/backup")
-        browser.see("2 offsets in 1 partition", "main")
+        browser.see("2 records in 1 partition", "main")
         assert len(browser.texts(".points line")) >= 2
         shop.moldau("produce", "orders", stdin="bad\n")
-        browser.click("Restore this point")
-        browser.fill(mode="Take orders back")
+        browser.click("Restore to this point")
+        browser.fill(mode="Roll back orders")
         browser.see("Every client of orders has to be restarted.", "dialog")
         browser.fill(keptName="spoiled")
         browser.click("Restore")
-        browser.see("What it had before is in spoiled.", ".restores")
+        browser.see("The previous records are in spoiled.", ".restores")
         assert read(shop) == "one\ntwo\n"
         assert shop.moldau("consume", "spoiled", "-o", "beginning", "-e") == "one\ntwo\nbad\n"
 

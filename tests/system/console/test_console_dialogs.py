@@ -134,7 +134,7 @@ def test_changes_of_a_cluster_warn_and_use_the_words_of_the_form():
         browser.click("Change storage")
         plane.msk.update_storage(ClusterArn=cluster.arn, CurrentVersion=cluster.info()["CurrentVersion"],
                                  VolumeSizeGB=1500)
-        browser.click("Load its present values")
+        browser.click("Load its current values")
         wait_for("the present size", lambda: browser.value("storage") == "1500")
         browser.submit("Apply", storage="1600")
         browser.see("1500 GiB → 1600 GiB", ".timeline")
@@ -178,10 +178,10 @@ def test_a_restore_has_the_warnings_of_the_command():
             const input = document.querySelector('[name=typed]');
             input.value = arguments[0];
             input.dispatchEvent(new Event('change'))""", shown.replace(" ", "T"))
-        browser.click("Restore this point")
+        browser.click("Restore to this point")
         browser.see(f"Restore point\n{shown}", "dialog")
-        browser.see("Then it deletes the old records.", "dialog")
-        browser.fill(mode="Take orders back")
+        browser.see("and then deletes the old records.", "dialog")
+        browser.fill(mode="Roll back orders")
         browser.see("live", "dialog .refusals")
         assert not browser.is_enabled("Restore")
         consumer.close()

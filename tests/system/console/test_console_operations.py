@@ -94,7 +94,7 @@ def test_options_without_effect_and_serverless_clusters_are_shown_as_such():
         browser.open("/clusters/events")
         browser.see("6 of 6 serving")
         browser.open("/clusters/events/activity")
-        browser.see("3 of 3 brokers serve", ".timeline")
+        browser.see("3 of 3 brokers are ready", ".timeline")
         browser.open("/clusters/events/settings")
         browser.see("Broker type")
         assert browser.texts("button[aria-label^=Change]:enabled") == []

@@ -37,7 +37,7 @@ def test_options_keep_the_other_settings_and_a_file_lists_what_it_removes():
         key = plane.create_key("blind", [
             {"Effect": "Allow", "Action": "kafka:*", "Resource": "*"},
             {"Effect": "Deny", "Action": "kafka:DescribeConfigurationRevision", "Resource": "*"}])
-        assert "cannot read the present" in run("--set", f"{MS}=1", status=1, AWS_ACCESS_KEY_ID=key["accessKeyId"],
+        assert "cannot read the current" in run("--set", f"{MS}=1", status=1, AWS_ACCESS_KEY_ID=key["accessKeyId"],
                                                 AWS_SECRET_ACCESS_KEY=key["secretAccessKey"]).stderr
         assert removed_by_empty_file() == {HOURS: "720", "message.max.bytes": "2000000"}
 

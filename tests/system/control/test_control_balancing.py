@@ -100,7 +100,7 @@ def test_no_replica_is_copied_before_a_whole_day_is_measured():
         cluster = plane.create("demo", NumberOfBrokerNodes=2, BrokerNodeGroupInfo=brokers_of("express", "a"))
         cluster.create_topic("batch", 4, replica_assignment=[[1]] * 4)
         with steady_load(cluster, "batch", 4):
-            wait_for_detail(cluster, "Replicas move when a whole day has been measured")
+            wait_for_detail(cluster, "Replicas move once a full day of load has been measured")
         assert status(cluster)["moves"] == [] and status(cluster)["measuredDays"] == 0
         assert_backup_has_no_loads(plane)
 
@@ -129,7 +129,7 @@ def test_copies_keep_to_the_rules_and_the_days_survive_a_restart():
             assert status(cluster)["measuredDays"] > 0
             assert status(cluster)["rules"] == {"excludedTopics": ["other", "h*"], "copyHours": hours}
             assert set_rules("--copy-hours", "0-24").returncode == 0
-            wait_for_detail(cluster, "no move is allowed")
+            wait_for_detail(cluster, "no move is both allowed")
             assert status(cluster)["moves"] == [] and leaders(admin, "hot") == {1: 4}
             assert set_rules("--exclude", "").returncode == 0
             wait_for("the copies", lambda: leaders(admin, "hot") == {1: 2, 2: 2}, 120)

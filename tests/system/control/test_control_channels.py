@@ -97,7 +97,7 @@ def test_a_channel_lives_through_updates_and_restarts_and_goes_with_its_cluster(
         assert plane.request("GET", f"{path}/channels?topicNameFilter=order")[1] == {"channels": []}
         plane.msk.tag_resource(ResourceArn=objects.arn, Tags={"cost": "low"})
         plane.msk.untag_resource(ResourceArn=objects.arn, TagKeys=["team"])
-        assert is_refused(plane.request("DELETE", f"{path}/topics/orders"), 400, "has a channel")
+        assert is_refused(plane.request("DELETE", f"{path}/topics/orders"), 400, "is used by a channel")
 
         first = objects.status()["pid"]
         change = {"dataFreshnessInSeconds": 900}
@@ -346,7 +346,7 @@ def test_problems_reach_the_state_and_health_and_a_suspended_channel_is_resumed(
         assert channel.wait("CREATING", "STORE_UNAVAILABLE")["stateInfo"]["message"] == "the bucket is down"
         assert cluster.info()["State"] == "ACTIVE" and "ActiveOperationArn" not in cluster.info()
         assert wait_for("health", lambda: list_problems(cluster)) == ["channel archive is CREATING: the bucket is down"]
-        assert is_refused(plane.request("PUT", f"{channel.path}/resume", {}), 400, "Only a suspended one")
+        assert is_refused(plane.request("PUT", f"{channel.path}/resume", {}), 400, "Only a suspended channel")
 
         script_status("archive", state="SUSPENDED", resume_token="t1",
                       problems=[{**STORE_DOWN, "code": "topic_replaced"}])
@@ -382,7 +382,8 @@ def test_a_channel_that_an_operator_suspends_has_no_process_until_it_is_resumed(
         await_operation(plane, plane.request("PUT", channel.path, change)[1], "UPDATE_CHANNEL", "UPDATE_COMPLETE")
         channel.wait("SUSPENDED", "SUSPENDED_BY_OPERATOR")
         assert os.listdir(f"{plane.dir}/channels") == []
-        assert is_refused(plane.request("PUT", f"{channel.path}/resume", {"from": "LATEST"}), 400, "Give no position")
+        assert is_refused(plane.request("PUT", f"{channel.path}/resume", {"from": "LATEST"}), 400,
+                          "Do not give a position")
 
         resumed = channels_command(plane, "resume", "archive", "--cluster", "shop")
         assert resumed.returncode == 0, resumed.stderr

@@ -178,7 +178,7 @@ def test_an_unreachable_broker_is_fenced_and_is_healed_only_when_it_can_be_reach
            f"add rule ip cut in ip daddr {address} drop'")
         failed = cluster.next_healing("broker-2", "UPDATE_FAILED")
         assert summary(failed) == ("HEAL_BROKER", "UNREACHABLE", True)
-        assert failed["errorInfo"]["errorString"] == "broker-2 takes no connections"
+        assert failed["errorInfo"]["errorString"] == "broker-2 accepts no connections"
         sh("nft delete table ip cut")
         cluster.next_healing("broker-2")
         assert {op["moldau"].get("node") for op in cluster.wait().operations()} == {None, "broker-2"}

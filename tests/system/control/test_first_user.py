@@ -69,7 +69,7 @@ def test_an_access_key_creates_the_first_user_if_its_policy_allows_that():
         assert os.stat("billing.properties").st_mode & 0o777 == 0o600
         assert configuration.count(":9096") == 3
         assert moldau("topics create orders --command-config billing.properties").returncode == 0
-        assert "It takes SCRAM" in moldau("topics list").stderr
+        assert "The cluster uses SCRAM" in moldau("topics list").stderr
 
         for again in create, create.replace("create billing", "create other"):
             assert moldau(again).returncode == 1

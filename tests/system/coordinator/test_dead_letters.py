@@ -109,7 +109,7 @@ def test_waiting_records_are_dropped_only_with_the_setting(cluster):
     assert a.acknowledge((0, 1, REJECT)) == 0 and a.progress() == (0, 2)
     cluster.moldau("configs", "reset", "--group", "dropped", LETTER_TOPIC)
     wait_for("they are archived", lambda: a.progress() == (2, 0))
-    for name, why in ("__consumer_offsets", "must not begin with __"), ("dlq. x", "is no valid name of a topic"):
+    for name, why in ("__consumer_offsets", "must not begin with __"), ("dlq. x", "is not a valid topic name"):
         refused = cluster.moldau("configs", "set", "--group", "dropped", f"{LETTER_TOPIC}={name}", check=False)
         assert why in refused.stderr
 
@@ -163,7 +163,7 @@ def test_the_command_lists_letters_and_sends_each_again_once(cluster, copies):
         for offset, value in enumerate(["a", "b\x1b[2J"])]
     table = cluster.moldau("groups", "dead-letters", name).stdout
     assert f"{name}-0@1" in table and "\x1b" not in table
-    assert "there are more" in cluster.moldau("groups", "dead-letters", name, "--count", "1").stderr
+    assert "only the first 1 dead-letter" in cluster.moldau("groups", "dead-letters", name, "--count", "1").stderr
 
     assert as_json(cluster, "resend", name, "--dry-run")["sent"] == 2 and len(consume(cluster, name)) == 3
     assert cluster.moldau("groups", "resend", name).stdout == "sent 2 records again\n"
@@ -174,7 +174,7 @@ def test_the_command_lists_letters_and_sends_each_again_once(cluster, copies):
     cluster.create_topic(f"{name}-retry")
     assert as_json(cluster, "resend", name, "--letter", "0:0", "--to", f"{name}-retry")["sent"] == 1
     assert consume(cluster, f"{name}-retry") == ["k a trace=t"]
-    assert "no such letter" in cluster.moldau("groups", "resend", name, "--letter", "0:9", check=False).stderr
+    assert "no such dead-letter record" in cluster.moldau("groups", "resend", name, "--letter", "0:9", check=False).stderr
     assert cluster.moldau("groups", "resend", name, "--letter", "9", check=False).returncode == 2
 
 
@@ -205,7 +205,7 @@ def test_the_command_knows_a_letters_record_by_its_topics_id_and_not_by_its_time
     cluster.create_topic("renewed")
     reject("early", int(time.time() + 600) * 1000)
     result = cluster.moldau("groups", "resend", "renewed", check=False)
-    assert result.returncode == 1 and "letter 0:0 is of an earlier topic" in result.stderr
+    assert result.returncode == 1 and "record 0:0 comes from an earlier topic" in result.stderr
     assert result.stdout == "sent 1 record again; records that are gone: 1\n"
     assert as_json(cluster, "resend", "renewed", "--letter", "0:0", "--same-records", "--dry-run")["sent"] == 1
 
@@ -241,8 +241,8 @@ def test_the_command_passes_duplicates_and_other_groups_and_stops_at_a_forged_le
             ("group", group), ("topic", topic), ("partition", "0"), ("offset", "0"))})
     assert producer.flush(60) == 0
     result = cluster.moldau("groups", "resend", "careful", check=False)
-    assert result.returncode == 1 and "letter 0:3 is of payments-0, which the group does not read" in result.stderr
-    assert result.stdout == "sent 1 record again; duplicate letters: 1\n" and consume(cluster, "payments") == []
+    assert result.returncode == 1 and "record 0:3 comes from payments-0, which the group does not read" in result.stderr
+    assert result.stdout == "sent 1 record again; duplicate dead-letter records: 1\n" and consume(cluster, "payments") == []
     cluster.moldau("groups", "reset", "careful.resent", "--topic", "dlq.careful:0", "--to-offset", "4")
     assert as_json(cluster, "resend", "careful")["sent"] == 0
     assert "has no dead-letter topic" in cluster.moldau("groups", "dead-letters", "other", check=False).stderr

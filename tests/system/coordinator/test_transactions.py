@@ -195,7 +195,7 @@ def test_command_lists_describes_and_terminates(broker, topic):
     assert [x["start_offset"] for x in command(broker, "producers", topic)] == [0]
     assert command(broker, "hanging", "--older-than", "0") == []
     refused = broker.moldau("transactions", "abort", topic, "--partition", "0", "--start-offset", "0", check=False)
-    assert refused.returncode == 1 and "does not hang" in refused.stderr
+    assert refused.returncode == 1 and "not a hanging transaction" in refused.stderr
 
     broker.moldau("transactions", "terminate", topic)
     assert [x["start_offset"] for x in command(broker, "producers", topic)] == [-1]

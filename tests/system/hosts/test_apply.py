@@ -62,7 +62,7 @@ def test_valid_settings_with_which_clients_fail_stay_on_no_host():
     assert "lock the clients out" in hosts[0].install("shop/host-1.tar", check=False).stderr
     for number, text in enumerate(before, 1):
         Path(f"shop/host-{number}/broker.conf").write_text(text)
-    assert "fails the check of a record" in fails("apply", "--set", "message.max.bytes=1000", "--timeout", "10")
+    assert "failed the produce and consume check" in fails("apply", "--set", "message.max.bytes=1000", "--timeout", "10")
     assert settings(hosts) == before and own.read_text() == before[0]
 
     own.write_text(before[0].replace(":9092", ":9029"))
@@ -70,7 +70,7 @@ def test_valid_settings_with_which_clients_fail_stay_on_no_host():
     assert "They use port 9092" in fails("apply")
     own.write_text(before[0] + "advertised.listeners=CLIENTS://10.0.0.100:9092,REPLICATION://10.0.0.1:9095\n")
     said = fails("apply")
-    assert "fails the check of a new login" in said and "It serves with them again" in said, said
+    assert "failed the login check" in said and "The host is ready again" in said, said
     assert settings(hosts) == before
 
     own.write_text(before[0])
@@ -101,11 +101,11 @@ def test_neither_a_repeated_command_nor_the_role_spreads_a_wrong_change():
         os.killpg(process.pid, signal.SIGKILL)
     assert "stopped at host 1" in fails("apply", "--timeout", "10")
     assert settings(hosts) == before
-    assert "fails the check of a record" in playbook(hosts, "site.yml", "moldau_wait_seconds=10", succeeds=False)
+    assert "failed the produce and consume check" in playbook(hosts, "site.yml", "moldau_wait_seconds=10", succeeds=False)
     assert settings(hosts) == before
     # A host that has the fault already has nothing to go back to.
     hosts[0].install("shop/host-1.tar")
-    assert "takes no record, while another one does" in fails("apply", "--timeout", "10")
+    assert "cannot be written through that host" in fails("apply", "--timeout", "10")
     assert settings(hosts)[1:] == before[1:]
     apply("--unset", "message.max.bytes")
     world.check_logs()
@@ -279,10 +279,10 @@ def test_the_checks_leave_a_new_cluster_ready_for_a_restore():
         world.add(f"10.0.0.{number}").unpack_bundle()
     moldau("hosts", "init", "shop", "10.0.0.1", "10.0.0.2", "10.0.0.3", *PATIENT, *start_bucket())
     said = apply("--set", "backup.interval.ms=1000")
-    assert "it can still be restored" in said and "a record written" not in said
+    assert "it can still be restored" in said and "produce and consume" not in said
     assert "it can still be restored" in moldau("hosts", "check", "shop", "--host", "1").stdout
     moldau("topics", "create", "orders", "--profile", "shop")
-    assert "a record written" in moldau("hosts", "check", "shop").stdout
+    assert "produce and consume" in moldau("hosts", "check", "shop").stdout
 
 
 def as_colleague(*arguments):

@@ -54,7 +54,7 @@ def test_a_second_init_replaces_no_secret():
     hosts("init", "shop", *HOSTS)
     before = files()
     assert all(path.stat().st_mode & 0o077 == 0 for path in Path().rglob("*"))
-    assert "exists already" in hosts("init", "shop/", *HOSTS).stdout
+    assert "already exists" in hosts("init", "shop/", *HOSTS).stdout
     assert "other hosts" in hosts("init", "shop", *HOSTS[:2], "127.72.0.9", status=1).stderr
     Path("shop").rename("kept")
     assert "moldau profile delete shop" in hosts("init", "shop", *HOSTS, status=1).stderr
@@ -76,18 +76,18 @@ def test_no_archive_has_the_key_of_the_ca_or_the_password():
 @pytest.mark.parametrize(("arguments", "message"), [
     (["shop", "a", "b"], "at least three hosts"),
     ([*HOSTS, "127.72.0.4"], "the directory to create"),
-    (["shop", "a,b,c"], "neither the name nor the address"),
+    (["shop", "a,b,c"], "not a valid host name or IP address"),
     (["shop", "a:9092", "b", "c"], "without a port"),
-    (["shop", "10.0.0.256", "b", "c"], "neither the name nor the address"),
-    (["shop", "a\nsuper.users=User:x", "b", "c"], "neither the name nor the address"),
+    (["shop", "10.0.0.256", "b", "c"], "not a valid host name or IP address"),
+    (["shop", "a\nsuper.users=User:x", "b", "c"], "not a valid host name or IP address"),
     (["shop", "0.0.0.0", "b", "c"], "cannot connect"),
     (["shop", "a", "A", "c"], "named twice"),
     (["shop", "::1", "[0::1]", "c"], "named twice"),
     (["my shop", *HOSTS], "cannot be the name"),
     (["shop", *HOSTS, "--zones", "a,b,c,d"], "no more zones"),
-    (["shop", *HOSTS, "--zones", "a b"], "a zone's name"),
+    (["shop", *HOSTS, "--zones", "a b"], "a zone name must"),
     (["shop", *HOSTS, "--set", "num.partition=3"], "num.partitions"),
-    (["shop", *HOSTS, "--bucket", "kafka"], "go together"),
+    (["shop", *HOSTS, "--bucket", "kafka"], "must be given together"),
 ])
 def test_wrong_arguments_are_named_and_create_nothing(arguments, message):
     assert message in hosts("init", *arguments, status=2).stderr
@@ -143,7 +143,7 @@ def test_a_replacement_changes_the_addresses_and_keeps_the_edits_and_the_login()
     subprocess.run([MOLDAU, "profile", "set", "shop", "-X", "sasl.jaas.config=changed"], check=True)
     assert "address of host 1" in hosts("replace", "shop", "2", HOSTS[0], status=2).stderr
     assert "no such host" in hosts("replace", "shop", "7", "127.72.0.9", status=2).stderr
-    assert "metrics.listeners is not carried over" in hosts("replace", "shop", HOSTS[1], "127.72.0.9").stderr
+    assert "metrics.listeners was not carried over" in hosts("replace", "shop", HOSTS[1], "127.72.0.9").stderr
     hosts("replace", "shop", HOSTS[1], "127.72.0.9")
     assert "\nlog.dirs=/data\nmetrics.listeners=127.72.0.9:9404\n" in archived(2, "broker.conf")
     assert "listen=127.72.0.9:9093\n" in archived(2, "quorum.conf")
@@ -200,7 +200,7 @@ def test_the_key_of_the_backups_and_their_bucket_stay():
     hosts("init", "shop", *HOSTS, *bucket, "kafka", "--set", "backup.interval.ms=5000")
     before = files()
     hosts("update", "shop", *bucket, "kafka")
-    assert "another store" in hosts("update", "shop", *bucket, "other", status=1).stderr
+    assert "another bucket" in hosts("update", "shop", *bucket, "other", status=1).stderr
     assert files() == before
     assert "backup.interval.ms=5000\n" in archived(3, "broker.conf") and len(archived(3, "backup.key")) == 65
     assert f"={os.getcwd()}/shop/host-1/backup.key\n" in Path("shop/store.conf").read_text()

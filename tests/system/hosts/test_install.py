@@ -29,10 +29,10 @@ def check_wrong_archives(host):
         archive.addfile(link)
     with tarfile.open("other.tar", "w") as archive:
         archive.add("shop/ca.pem", "ca.pem")
-    refused(host, "cut.tar", "not the whole archive")
+    refused(host, "cut.tar", "not a complete host archive")
     refused(host, "shop/host-1/broker.conf", "cannot unpack")
     refused(host, "link.tar", "only ordinary files")
-    refused(host, "other.tar", "not the whole archive")
+    refused(host, "other.tar", "not a complete host archive")
     refused(host, "shop/host-2.tar", "10.0.0.2, which is not an address of this host")
 
 
@@ -70,7 +70,7 @@ def check_edits_on_a_host(host):
     settings.write_text(settings.read_text() + "# By hand.\nlog.retention.hours=24\n")
     moldau("hosts", "update", "shop", "--set", "message.max.bytes=2000000", "--set", "num.partitions=2")
     daemons = host.daemons()
-    assert 'wait for "moldau hosts restart": num.partitions\n' in host.install("shop/host-1.tar").stdout
+    assert "take effect after `moldau hosts restart`: num.partitions\n" in host.install("shop/host-1.tar").stdout
     assert "# By hand.\nlog.retention.hours=24\n" in settings.read_text() and host.daemons() == daemons
     wait_for("the dynamic setting", lambda: "2000000" in moldau("configs", "describe", "--broker", "1").stdout)
     assert json.loads(host.install("shop/host-1.tar", "--output", "json").stdout) == {
@@ -111,7 +111,7 @@ def check_missing_metrics_are_no_permission_to_restart(host):
     settings = host.file("/etc/moldau/broker.conf")
     text = settings.read_text()
     settings.write_text(text.replace(":9404", ":9999"))
-    assert "does not show its metrics" in host.run("moldau hosts restart", check=False).stderr
+    assert "metrics cannot be read" in host.run("moldau hosts restart", check=False).stderr
     settings.write_text(text)
 
 
@@ -152,14 +152,14 @@ def test_mistakes_change_nothing_and_the_next_try_works():
     check_taken_port_is_no_success(hosts[0])
     check_trial_installation_is_protected(hosts[1])
     for _ in range(2):
-        assert "waits for 10.0.0.2:9094, 10.0.0.3:9094" in hosts[0].install("shop/host-1.tar").stdout
+        assert "is waiting for 10.0.0.2:9094, 10.0.0.3:9094" in hosts[0].install("shop/host-1.tar").stdout
     status = moldau("hosts", "status", "shop", check=False)
     assert status.returncode == 1 and "Host 2 does not respond" in status.stdout
     hosts[1].install("shop/host-2.tar")
     assert "Installed the services" in hosts[2].install("shop/host-3.tar").stdout
     wait_healthy()
 
-    refused(hosts[0], "second-try/host-1.tar", 'another "moldau hosts init"')
+    refused(hosts[0], "second-try/host-1.tar", "another `moldau hosts init`")
     refused(hosts[0], "shop/host-2.tar", "the archive is for host 2")
     assert "still runs" in moldau("hosts", "replace", "shop", "3", "10.0.0.5", check=False).stderr
     check_restart_needs_the_others(hosts)

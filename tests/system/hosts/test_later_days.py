@@ -50,7 +50,7 @@ def test_the_role_sets_up_named_hosts_with_own_certificates_that_survive_a_black
     assert moldau("hosts", "status", "shop", check=False).stdout.count("outdated") == 3
     install_all(hosts)
     moldau("hosts", "status", "shop")
-    assert "has already" in moldau("hosts", "rotate", "shop", "--certificates", "own", check=False).stderr
+    assert "already uses this key" in moldau("hosts", "rotate", "shop", "--certificates", "own", check=False).stderr
 
     for host in hosts:
         host.power_off()

@@ -143,7 +143,7 @@ def lose_last_copy(manual, host):
 def recover_from_disaster(world, manual, hosts, application):
     def is_backed_up():
         verified = moldau("restore", "--config", "shop/store.conf", "--dry-run", check=False)
-        is_complete = "older than the point" not in verified.stdout
+        is_complete = "older than the restore point" not in verified.stdout
         return verified.returncode == 0 and "last-topic" in verified.stdout and is_complete
     moldau("configs", "set", "--broker-defaults", "backup.interval.ms=1000")
     moldau("topics", "create", "last-topic")
@@ -178,7 +178,7 @@ def test_a_cluster_goes_through_its_life_as_the_manual_says():
     Path("s3.credentials").write_text(f"aws_access_key_id={s3_mock.KEY_ID}\naws_secret_access_key={s3_mock.SECRET}\n")
     manual.run("On separate hosts")
     wait_healthy()
-    wait_for("the backup", lambda: "The store has everything" in moldau("backup", "status", check=False).stdout, 300)
+    wait_for("the backup", lambda: "The backup contains all records" in moldau("backup", "status", check=False).stdout, 300)
     assert "__moldau_check" not in moldau("backup", "status", check=False).stdout
 
     replace_host(world, manual, hosts)

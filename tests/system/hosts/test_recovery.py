@@ -56,12 +56,12 @@ def test_a_host_goes_back_from_a_change_with_which_it_does_not_replicate():
 
     # No other host has a route to that address.
     result = hosts[0].install("shop/host-1.tar", "--restart", "--timeout", "45", check=False)
-    assert result.returncode == 1 and "It serves with them again" in result.stderr, result
+    assert result.returncode == 1 and "The host is ready again" in result.stderr, result
     assert settings(hosts[0]) == before
     wait_healthy()
-    assert "wait for" in hosts[0].install("shop/host-1.tar").stdout
+    assert "take effect after" in hosts[0].install("shop/host-1.tar").stdout
     result = hosts[0].run("moldau hosts restart --timeout 45", check=False)
-    assert result.returncode == 1 and "It serves with them again" in result.stderr, result
+    assert result.returncode == 1 and "The host is ready again" in result.stderr, result
     assert "REPLICATION://10.0.0.1:9095" in settings(hosts[0])
     wait_healthy()
     for number in 2, 3:
@@ -75,7 +75,7 @@ def test_a_host_goes_back_from_a_change_with_which_it_does_not_replicate():
     sh("cat new/ca.pem >>shop/ca.pem", "cat new/ca.key new/ca.pem >shop/ca.key")
     moldau("hosts", "renew", "shop")
     result = hosts[1].install("shop/host-2.tar", "--timeout", "10", check=False)
-    assert result.returncode == 1 and "goes back" in result.stderr, result
+    assert result.returncode == 1 and "Rolling this host back" in result.stderr, result
     assert hosts[1].file("/etc/moldau/host.pem").read_text() == identity
     application.stop()
     application.check_records()
@@ -178,7 +178,7 @@ def test_no_host_restarts_while_a_running_quorum_node_has_a_revoked_certificate(
     moldau("hosts", "replace", "shop", "3", "--zone", "zone-4")
     install_all(hosts[:2])
     refused = hosts[0].run("moldau hosts restart --timeout 30", check=False)
-    assert refused.returncode == 1 and "no new TLS connection" in refused.stderr, refused
+    assert refused.returncode == 1 and "cannot open a new TLS connection" in refused.stderr, refused
     assert hosts[0].daemons() == daemons
     assert "role=(null)" not in hosts[2].install("shop/host-3.tar", "--restart").stderr
     hosts[0].run("moldau hosts restart")

@@ -93,7 +93,7 @@ class Run:
     def try_apply(self, directory, *options):
         """Does what the command says if the directory is outdated."""
         result = moldau("hosts", "apply", directory, *options, check=False)
-        if re.search("lacks changes|present password", result.stderr):
+        if re.search("lacks changes|current password", result.stderr):
             self.pull(directory)
             result = moldau("hosts", "apply", directory, *options, check=False)
         return result
@@ -110,7 +110,7 @@ class Run:
     def apply_wrong_value(self, directory):
         setting = self.random.choice(WRONG_SETTINGS)
         result = self.try_apply(directory, "--set", setting, "--timeout", "15")
-        assert result.returncode == 1 and re.search("lock the clients out|fails the check", result.stderr), result
+        assert result.returncode == 1 and re.search("lock the clients out|failed the .* check", result.stderr), result
         assert not any(setting in host.file("/etc/moldau/broker.conf").read_text() for host in self.hosts.values())
 
     def edit_on_hosts(self, _directory):

@@ -268,7 +268,7 @@ def test_a_cluster_mirrors_itself_only_under_a_prefix(source, mirror):
     own = Mirror(source, mirror.name)
     config = source_config(source, librdkafka(source.bootstrap))
     refused = own.command("create", "--source-config", config, check=False)
-    assert refused.returncode == 1 and "this very cluster" in refused.stderr
+    assert refused.returncode == 1 and "this same cluster" in refused.stderr
     own.create(source, "--prefix", f"{own.name}.")
     own.wait_copied(f"{own.name}.{own.name}", 10)
     own.command("promote")

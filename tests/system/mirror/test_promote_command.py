@@ -150,7 +150,7 @@ def test_a_promotion_that_timed_out_or_was_cancelled_is_over(source, target, mir
         with Connection(target.bootstrap) as c:
             assert c.call("PromoteMirror", 0, name=mirror.name, **values)["error_code"] == 0
 
-    assert "timed out, and is over" in mirror.command("promote", "--timeout", "2", check=False).stderr
+    assert "the promotion has timed out;" in mirror.command("promote", "--timeout", "2", check=False).stderr
     ask(topics=[topic])
     assert mirror.describe()["promotion"] == "running"
     assert mirror.json("cancel")["promotion"] == "cancelled"
@@ -214,7 +214,7 @@ def test_a_producer_that_writes_seldom_is_named_before_and_after_the_promotion(s
     assert find("left_behind") == (0, {}) and not is_reported()
     write(seldom, 0)
     status, left = find("left_behind")
-    assert status == 1 and list(left) == [seldom] and "The source has 1 offsets" in left[seldom]
+    assert status == 1 and list(left) == [seldom] and "The source has up to 1 records" in left[seldom]
     wait_for("health names the mirror", is_reported, 60)
     assert mirror.describe()["warnings"] == [left[seldom]]
     mirror.command("delete")

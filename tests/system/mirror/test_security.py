@@ -176,7 +176,7 @@ def test_a_source_neither_opens_its_topics_nor_closes_ours(open_target):
             source.on_describeacls = lambda _: {}
             source.settings["allow.everyone.if.no.acl.found"] = default
             warnings = Mirror(open_target, topic).create(source)["warnings"]
-            assert any("closed here" in warning for warning in warnings) == (topic != "open")
+            assert any("blocked here" in warning for warning in warnings) == (topic != "open")
     assert [topic for topic in ("ours", "guarded", "closed", "hidden", "open") if authorization_error(topic) == 0] == \
         ["ours", "open"]
 

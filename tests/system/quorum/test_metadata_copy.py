@@ -72,15 +72,15 @@ def test_a_large_copy_under_load_and_files_that_are_refused(tmp_path):
     assert node.ask(10, 1, 5)[2] < 0, "a piece without a copy"
     whole, new = path.read_bytes(), Node(str(tmp_path), 1)
     flipped = whole[:2000000] + bytes([whole[2000000] ^ 1]) + whole[2000001:]
-    for data, fault in ((b"", "no file of"), (whole[:-1], "cut short"), (flipped, "damaged"),
+    for data, fault in ((b"", "not a file from"), (whole[:-1], "truncated"), (flipped, "damaged"),
                         (whole + b"\n", "damaged"), (whole[:5] + b"\2" + whole[6:], "newer release")):
         Path(tmp_path, "bad").write_bytes(data)
         status, said = new.once("--restore", f"{tmp_path}/bad")
         assert status == 1 and fault in said and not os.path.exists(new.dir), said
-    assert "another cluster" in new.once("--restore", str(path), "--cluster-id", "A" * 22)[1]
+    assert "a different cluster" in new.once("--restore", str(path), "--cluster-id", "A" * 22)[1]
     assert new.once("-n", "--restore", str(path))[0] == 0 and not os.path.exists(new.dir)
     node.stop()
-    assert "holds a node already" in node.once("--restore", str(path))[1]
+    assert "already contains a node's data" in node.once("--restore", str(path))[1]
     shutil.rmtree(node.dir)
     assert node.once("--restore", str(path))[0] == 0
     node.start()

@@ -462,9 +462,9 @@ def test_settings_are_checked():
         r = subprocess.run([QUORUM, "-n", "-c", f.name], capture_output=True, text=True)
         assert r.returncode == 2 and "data-dir is not set" in r.stderr
     for options, words in (([], "listen is not set"), (["-c", "/"], "cannot read /: Is a directory"),
-                           (["--listen", "127.0.0.1:1", "--data-dir", QUORUM], "moldau-quorum is not a folder"),
-                           (["--listen", "127.0.0.1:99999"], "listen wants HOST:PORT, not \"127.0.0.1:99999\""),
-                           (["--listen", "127.0.0.1:1", "--metrics", ":99999"], "metrics wants HOST:PORT"),
+                           (["--listen", "127.0.0.1:1", "--data-dir", QUORUM], "moldau-quorum is not a directory"),
+                           (["--listen", "127.0.0.1:99999"], "listen must be HOST:PORT, not \"127.0.0.1:99999\""),
+                           (["--listen", "127.0.0.1:1", "--metrics", ":99999"], "metrics must be HOST:PORT"),
                            (["--listen", "127.0.0.1:1", "--tls-certificate", "/no", "--tls-key", "/no", "--tls-ca", "/no"],
                             "the certificate /no cannot be used: No such file")):
         r = subprocess.run([QUORUM, "-n", "--data-dir", "/no", *options], capture_output=True, text=True,
@@ -496,7 +496,7 @@ def test_a_folder_is_one_process_s(quorum):
     quorum.q("create", "/mine", "x")
     r = subprocess.run([QUORUM, "--node-id", "1", "--data-dir", quorum.dir + "/data", "--listen", f"127.0.0.1:{free_port()}"],
                        capture_output=True, text=True, timeout=scaled(20))
-    assert r.returncode == 1 and "another process uses this data folder" in r.stderr, r.stderr
+    assert r.returncode == 1 and "another process uses this data directory" in r.stderr, r.stderr
     quorum.kill()
     quorum.start()
     wait_for("the node to serve again", lambda: "= x" in quorum.q("get", "/mine"), 20)

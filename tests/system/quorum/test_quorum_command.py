@@ -143,9 +143,9 @@ def test_a_mistyped_add_is_given_up(nodes):
 def test_nobody_there():
     q = Nodes(1)
     r = q.run("status", nodes=[1], timeout=5)
-    assert r.returncode == 3 and "no node of the quorum answers" in r.stderr
+    assert r.returncode == 3 and "no quorum node responds" in r.stderr
     r = q.run("get", "/a", nodes=[1], timeout=1)
-    assert r.returncode == 3 and "no node of the quorum answers" in r.stderr
+    assert r.returncode == 3 and "no quorum node responds" in r.stderr
     r = q.run("frobnicate", nodes=[1])
     assert r.returncode == 2
     shutil.rmtree(q.dir)

@@ -144,7 +144,7 @@ def test_who_was_away_gets_the_log_or_an_image():
     q.settled([1, 2, 3])
     assert len(q.same("/load").splitlines()) == 3001
     assert away.metric("images_received_total") >= 1
-    assert "an image from the leader replaced the log" in away.text()
+    assert "a snapshot from the leader replaced the log" in away.text()
     away.kill()                                      # what it took is on its disk
     away.start()
     assert len(q.same("/load").splitlines()) == 3001
@@ -255,11 +255,11 @@ def test_one_node_goes_on_when_the_majority_is_lost():
     q.same("/")
     force = ("--force-new-quorum", "true")
     status, said = a.once(*force)
-    assert status == 1 and "another process uses this data folder" in said, said
+    assert status == 1 and "another process uses this data directory" in said, said
     for x in (a, b):
         x.kill()
     status, said = a.once(*force)
-    assert status == 1 and f"node 3 answers at {c.peer_address}" in said, said
+    assert status == 1 and f"node 3 responds at {c.peer_address}" in said, said
     c.kill()
     old = shutil.copytree(c.dir, c.dir + "-old")
     shutil.rmtree(b.dir)
@@ -270,7 +270,7 @@ def test_one_node_goes_on_when_the_majority_is_lost():
         [os.path.join(BUILD, "moldau"), "quorum", "status", "--quorum", a.address], capture_output=True, text=True).stdout)
     a.kill()
     status, said = a.once(*force, "-n")
-    assert status == 0 and "could go on alone" in said, said
+    assert status == 0 and "could become the only member" in said, said
     assert b.once(*force)[0] == 1 and not os.path.exists(b.dir)
     meta = os.path.join(a.dir, "meta")
     os.rename(meta, meta + "-")
@@ -301,7 +301,7 @@ def test_one_node_goes_on_when_the_majority_is_lost():
     assert len(a.q("ls", "/").splitlines()) >= 20
     shutil.move(old, c.dir)                      # one of the others as it was: it changes nothing, and is told
     c.start()
-    wait_for("the old disk is told", lambda: "--force-new-quorum parted nodes 3 and 1" in c.text())
+    wait_for("the old disk is told", lambda: "--force-new-quorum separated nodes 3 and 1" in c.text())
     assert a.status()["state"] == "leader" and [n for n, _ in a.status()["members"]] == [1]
     c.kill()
     shutil.rmtree(c.dir)
@@ -373,7 +373,7 @@ def test_a_majority_that_was_given_up_and_comes_back_changes_nothing():
     for x in a, b, c:
         x.start()
     assert q.leader(among=[b, c]).q("create", "/old", "x").startswith("ok")
-    wait_for("they are told", lambda: all("--force-new-quorum parted" in x.text() for x in (b, c)))
+    wait_for("they are told", lambda: all("--force-new-quorum separated" in x.text() for x in (b, c)))
     assert a.q("create", "/new", "x").startswith("ok") and "/old" not in a.q("ls", "/")
     q.finish()
 
@@ -409,7 +409,7 @@ def test_an_older_copy_of_a_folder_in_a_living_quorum_ends_its_node():
     shutil.move(copy, b.dir)
     b.start()
     assert b.proc.wait(20) == 3 and "an older copy" in b.text()
-    assert "Empty the folder" in b.once()[1]     # an init system starts it again
+    assert "Empty the directory" in b.once()[1]     # an init system starts it again
     q.finish()
 
 
@@ -661,14 +661,14 @@ def test_a_damaged_node_that_did_not_come_to_go_on_alone_is_still_damaged():
     log = max(os.path.join(a.dir, n) for n in os.listdir(a.dir) if n.startswith("log-"))
     lose_tail(log)
     check = ("--force-new-quorum", "true", "-n")
-    assert "is given up" in a.once(*check)[1]
+    assert "are discarded" in a.once(*check)[1]
     size = os.path.getsize(log)
     p = goes_on_slowly(a, "/log-")
     if p:
         p.kill()
         p.communicate()
         os.truncate(log, size)                   # a loss of power
-        assert "is given up" in a.once(*check)[1]
+        assert "are discarded" in a.once(*check)[1]
     q.finish()
 
 
@@ -690,7 +690,7 @@ def test_a_power_loss_that_took_what_all_had_synced():
         x.kill()
     for more in (["-n"], []):
         status, said = q.nodes[2].once("--force-new-quorum", "true", *more)
-        assert status == 0 and "is given up" in said, said
+        assert status == 0 and "are discarded" in said, said
     for x in (q.nodes[1], q.nodes[3]):
         shutil.rmtree(x.dir)
     for x in q.nodes.values():

@@ -114,7 +114,7 @@ def test_three_nodes_with_mutual_tls(authority):
         done = subprocess.run([os.path.join(BUILD, "moldau"), "backup", "metadata", copy, "--quorum", q.nodes[1].address,
                                "--tls-certificate", certificate, "--tls-key", key, "--tls-ca", ca],
                               capture_output=True, text=True, timeout=scaled(60), check=False)
-        assert (done.returncode, os.path.exists(copy), "may only read" in done.stderr) == (status, not status, status)
+        assert (done.returncode, os.path.exists(copy), "has read-only access" in done.stderr) == (status, not status, status)
     assert "/users" not in moldau(q, reader, "ls", "/")[1] and "/users" in moldau(q, operator, "ls", "/")[1]
     assert 'msg="a client may only read' in q.nodes[1].text() and "CN=someone" in "".join(x.text() for x in q.nodes.values())
     q.finish()
@@ -131,7 +131,7 @@ def test_who_is_refused(authority):
     try:
         # clients: no TLS, no certificate, another authority, an expired one
         st, said = moldau(q, None, "status")
-        assert st == 3 and "speak TLS, --tls-certificate" in said and ",".join(x.address for x in q.alive()) in said, said
+        assert st == 3 and "use TLS, give --tls-certificate" in said and ",".join(x.address for x in q.alive()) in said, said
         refused(one, "a TLS connection was refused.*from=127.0.0.1.*it does not speak TLS")
         bare = strict_context(cafile=authority.ca)
         with pytest.raises((ssl.SSLError, ConnectionError)), socket.create_connection(("127.0.0.1", one.port), 10) as s, \
@@ -151,7 +151,7 @@ def test_who_is_refused(authority):
 
         # nodes: each is refused, says why, and the quorum says who
         for i, (files, theirs, ours) in enumerate([
-                (None, "a peer cannot be reached.*perhaps it wants TLS", "it does not speak TLS"),
+                (None, "a peer cannot be reached.*it may require TLS", "it does not speak TLS"),
                 ((*others.node("4")[:2], authority.ca), "the other side says", "unable to get local issuer|self-signed certificate"),
                 (authority.files("old"), "the other side says: .*expired", "certificate has expired"),
                 (authority.make("node", "elsewhere", "elsewhere.example"), "the other side says: .*certificate", "mismatch"),
@@ -234,7 +234,7 @@ def test_no_certificate_is_said_to_outlive_its_authority(authority):
     ends_in(100)
     assert issue() in (99, 100)
     ends_in(0)
-    assert "has ended" in issue()
+    assert "has expired" in issue()
 
 
 def test_off_the_loopback_only_with_tls_or_on_purpose(authority):
@@ -255,11 +255,11 @@ def test_off_the_loopback_only_with_tls_or_on_purpose(authority):
                 assert (st == 1 and "an address of this machine" in said) if unbindable else st == 0, (args, said)
     for address in ("127.0.0.1:2191", "127.1.2.3:2191", "localhost:2191", "[::1]:2191"):
         assert check("--listen", address)[0] == 0, address
-    for broken, words in ((tls[:4], "go together"), ([*tls[:3], authority.ca, *tls[4:]], "the key"), ([tls[0], "/nowhere", *tls[2:]], "the certificate"),
-                          ([*tls[:5], "/dev/null"], "authorities")):
+    for broken, words in ((tls[:4], "must be set together"), ([*tls[:3], authority.ca, *tls[4:]], "the key"), ([tls[0], "/nowhere", *tls[2:]], "the certificate"),
+                          ([*tls[:5], "/dev/null"], "the CA file")):
         st, said = check("--listen", "0.0.0.0:1", *broken)
         assert st == 2 and words in said, said
-    assert "wants true or false" in check("--listen", "127.0.0.1:1", "--allow-plaintext", "yes")[1]
+    assert "must be true or false" in check("--listen", "127.0.0.1:1", "--allow-plaintext", "yes")[1]
 
 
 def test_a_broker_over_tls_and_new_certificates_without_a_restart(authority):
@@ -347,7 +347,7 @@ def test_a_broker_over_tls_and_new_certificates_without_a_restart(authority):
         # a file that is of no use changes nothing
         replace(f"{authority.dir}/1.pem", "rubbish")
         q.nodes[1].proc.send_signal(signal.SIGHUP)
-        wait_for("said so", lambda: "the certificate stays as it was" in q.nodes[1].text())
+        wait_for("said so", lambda: "the previous certificate stays in use" in q.nodes[1].text())
         assert moldau(q, new_operator, "status")[0] == 0
         metric = q.nodes[2].metric("certificate_expires_seconds")
         assert 800 * 86400 < metric - time.time() < 826 * 86400

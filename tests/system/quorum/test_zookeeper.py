@@ -298,7 +298,7 @@ def test_zoo_cfg():
         with open(cfg, "a") as f:
             f.write("group.1=1:2:3\n")
         r = subprocess.run([os.path.join(BUILD, "moldau-quorum"), "-n", "--zookeeper-config", cfg], capture_output=True, text=True)
-        assert r.returncode == 2 and "group.1 has no meaning here" in r.stderr and ":9:" in r.stderr
+        assert r.returncode == 2 and "group.1 is not supported" in r.stderr and ":9:" in r.stderr
         with open(cfg, "w") as f:
             f.write(f"dataDir={d}\nclientPort={port}\nmetricsProvider.httpPort=7000\nmetricsProvider.exportJvmInfo=true\n"
                     "metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider\n")

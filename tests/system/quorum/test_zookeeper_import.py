@@ -353,7 +353,7 @@ def test_files_that_are_not_whole(killed, copy, folder):
         f.write(bytes([b[0] ^ 1]))
     r = do_import(copy, folder + "/a")
     said(r, "ZooKeeper's own: the same")
-    assert r.stderr.count("is passed over") == 2, r.stderr
+    assert r.stderr.count("skipping a damaged") == 2, r.stderr
     served(folder + "/a", tree)
     # compressed, beside a log folder of its own
     os.makedirs(folder + "/logs/version-2")
@@ -365,7 +365,7 @@ def test_files_that_are_not_whole(killed, copy, folder):
         g.write(f.read())
     os.unlink(name)
     r = do_import(copy, folder + "/b")
-    assert r.returncode == 1 and "dataLogDir" in r.stderr and not os.path.exists(folder + "/b"), r.stderr
+    assert r.returncode == 1 and "--import-zookeeper-logs" in r.stderr and not os.path.exists(folder + "/b"), r.stderr
     daemon = 12345 if os.geteuid() == 0 else os.geteuid()
     os.chown(folder, daemon, -1)                 # what root imports is the daemon's
     said(do_import(copy, folder + "/b", "--import-zookeeper-logs", folder + "/logs"), "ZooKeeper's own: the same")
@@ -376,7 +376,7 @@ def test_files_that_are_not_whole(killed, copy, folder):
     assert "0 transactions of 0 logs" in r.stdout or "newer than the last transaction" in r.stderr, r
     r = do_import(newest(killed[0][:-2] + "again", "snapshot"), folder + "/d")
     said(r, "0 transactions of 0 logs")
-    assert "ANOTHER ONE" not in r.stdout, r.stdout
+    assert "DIFFERENT" not in r.stdout, r.stdout
     served(folder + "/d", tree)
 
 
@@ -420,7 +420,7 @@ def test_compressed_snapshots(killed, copy, folder):
             f.write(packed[:-40])
         r = do_import(copy, folder + "/older-" + ending)
         said(r, "ZooKeeper's own: the same")
-        assert "passed over" in r.stderr, r.stderr
+        assert "skipping a damaged" in r.stderr, r.stderr
         os.unlink(f"{name}.{ending}")
 
 
@@ -510,9 +510,9 @@ def test_logs_that_are_not_whole(copy, folder):
     put(data[:at + 40] + bytes([data[at + 40] ^ 4]) + data[at + 41:])
     refused(f"wrong checksum at byte {at}")
     put(data[:at + n - 1] + b"\0" + data[at + n:])
-    refused(f"whole ones behind it at byte {at}")
+    refused(f"followed by intact transactions at byte {at}")
     put(data[:at + 12] + b"\0" * (n - 12) + data[at + n:])
-    refused(f"whole ones behind it at byte {at}")
+    refused(f"followed by intact transactions at byte {at}")
     put(b"nonsense" + data[8:])
     refused("ZKLG")
     put(data)
@@ -520,7 +520,7 @@ def test_logs_that_are_not_whole(copy, folder):
         if n.startswith("snapshot"):
             os.unlink(f"{copy}/version-2/{n}")
     r = do_import(copy, folder + "/data")
-    assert r.returncode == 1 and "there is no snapshot" in r.stderr, r.stderr
+    assert r.returncode == 1 and "contains no ZooKeeper snapshot" in r.stderr, r.stderr
 
 
 def test_a_log_is_missing(copy, folder):
@@ -556,11 +556,11 @@ def test_what_is_refused(killed, copy, folder):
     assert sorted(os.listdir(copy + "/moldau")) == ["meta", "snap-00000000000000000001", "vote"]
     r = subprocess.run([QUORUM, "--zookeeper-config", cfg, "--import-zookeeper", copy], capture_output=True, text=True,
                        timeout=scaled(30))
-    assert r.returncode == 1 and "holds a node already" in r.stderr, r.stderr
-    # one that did not come to its end
+    assert r.returncode == 1 and "already contains a node's data" in r.stderr, r.stderr
+    # one that did not finish
     open(copy + "/moldau/importing", "w").close()
     r = subprocess.run([QUORUM, "--zookeeper-config", cfg], capture_output=True, text=True, timeout=scaled(30))
-    assert r.returncode == 1 and "did not come to its end" in r.stderr, r.stderr
+    assert r.returncode == 1 and "did not finish" in r.stderr, r.stderr
 
 
 def test_the_comparison_can_fail(killed):

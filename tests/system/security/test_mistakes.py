@@ -67,7 +67,7 @@ def quorum_settings(ca, keystore):
 @pytest.mark.parametrize("program", ["broker", "quorum"])
 @pytest.mark.parametrize(("mistake", "words"), [
     (None, None),
-    ("name", "is not for 127.0.0.1, so those who connect there will refuse it. It names kafka.example, 192.0.2.1."),
+    ("name", "is not for 127.0.0.1, so clients of that address will refuse it. It names kafka.example, 192.0.2.1."),
     ("expiry", "a certificate has expired: /CN=dated"),
     ("future", "is not valid yet"),
     ("ca", "will refuse its certificate (unable to get local issuer certificate)"),
@@ -184,7 +184,7 @@ def test_no_command_takes_one_broker_for_another(pair):
     def local(*args):
         return subprocess.run([f"{BUILD}/moldau", *args, "--bootstrap", f"127.0.0.1:{port}", "--timeout", "600"],
                               input="x\n", capture_output=True, text=True, timeout=scaled(60), check=False)
-    reason = f"broker 2 cannot be asked\n  its advertised address 127.0.0.1:{port} is also that of broker 1"
+    reason = f"cannot query broker 2\n  its advertised address 127.0.0.1:{port} is also that of broker 1"
     for args in (["groups", "list"], ["transactions", "list"], ["health"], ["produce", "t", "-p", remote],
                  ["consume", "t", "-o", "beginning", "-e"], ["consume", "t", "--group", "c", "-e"]):
         result = local(*args)

@@ -185,7 +185,7 @@ def test_a_repeated_command_cannot_empty_its_file(cluster, tmp_path):
 
 def test_presets_stay_within_the_application_and_inherited_acls_are_named(cluster):
     first = create(cluster, "presets", "--streams", "app", "--connect", "cdc")
-    assert first.returncode == 0 and "Earlier ACLs" not in first.stderr
+    assert first.returncode == 0 and "Existing ACLs" not in first.stderr
     granted = acls(cluster, "presets")
     assert {acl[:3] for acl in granted} == {
         ("Group", "app", "literal"), ("Topic", "app-", "prefixed"), ("TransactionalId", "app-", "prefixed"),
@@ -196,7 +196,7 @@ def test_presets_stay_within_the_application_and_inherited_acls_are_named(cluste
     cluster.moldau("users", "delete", "presets")
     wait_for("the user is gone", lambda: not any(can_log_in(cluster, "presets", first.stdout.split('"')[3], [broker])
                                                  for broker in cluster.serving()))
-    assert f"apply to it too ({len(granted)})" in create(cluster, "presets", "--consume", "orders").stderr
+    assert f"also apply to the new user ({len(granted)})" in create(cluster, "presets", "--consume", "orders").stderr
 
 
 def test_the_deletion_of_the_last_credential_lists_the_acls_that_remain(cluster):

@@ -99,8 +99,8 @@ def test_the_command_that_health_names_brings_back_the_partitions_of_a_broker_th
     assert cluster.moldau(*command[1:]).stdout.splitlines() == [
         "one-0 loses all records that are not in tiered storage",
         "two-0 loses the records that no running broker has, usually the latest",
-        "one-0 gives new records no offset below 1000000000",
-        "two-0 gives new records no offset below 1000000000",
+        "one-0 assigns new records offsets of at least 1000000000",
+        "two-0 assigns new records offsets of at least 1000000000",
         "2 partitions are online",
     ]
     assert not any(send(cluster, "one", numbered(10, 12)) + send(cluster, "two", numbered(10, 12)))

@@ -228,7 +228,7 @@ def test_a_disk_that_stands_still_costs_no_process(mounted, tmp_path):
                                     stdin=subprocess.PIPE)
         producer.stdin.write(b"x\n")
         producer.stdin.close()
-        wait_for("it is told", lambda: "waits for a disk" in pair.log())
+        wait_for("it is told", lambda: "blocked by a disk" in pair.log())
         told = time.monotonic()
         wait_for("three times as long as others may take", lambda: time.monotonic() > told + 3)
         subprocess.run(["/sbin/fsfreeze", "-u", str(at)], check=True)

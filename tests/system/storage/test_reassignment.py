@@ -41,7 +41,7 @@ def test_rebalance_and_drain_move_replicas_under_load(replicated):
 
     refused = cluster.moldau("brokers", "drain", "3", "4", "5", "6", check=False)
     assert refused.returncode == 1
-    assert "topic t has 3 replicas a partition" in refused.stderr
+    assert "topic t has 3 replicas per partition" in refused.stderr
     assert cluster.moldau("brokers", "unregister", "6", check=False).returncode == 1
     cluster.moldau("brokers", "drain", "4", "5", "6")
     assert collections.Counter(i for p in cluster.partitions("t") for i in p["replicas"]) == {1: 12, 2: 12, 3: 12}

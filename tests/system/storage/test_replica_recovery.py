@@ -214,7 +214,7 @@ def test_a_topic_that_is_deleted_while_a_broker_is_stopped_leaves_its_disk(clust
     cluster.wait_in_sync("again")
     wait_for("only the new topic is left",
              lambda: [os.path.basename(d) for d in glob.glob(f"{broker.log_dir}/[ag]*")] == ["again-0"], 60)
-    assert "put aside" not in broker.log()
+    assert "were set aside" not in broker.log()
 
 
 def test_a_broker_with_a_full_disk_gives_way_and_returns(tmp_path):

@@ -165,7 +165,7 @@ def test_a_broker_that_a_restore_left_out_does_not_change_the_running_cluster(re
     wait_for("both are in sync", lambda: [len(p["isr"]) for p in cluster.partitions("t")] == [2])
     send(cluster, "t", later)
     newer.start(wait=False)
-    wait_for("it says why it waits", lambda: "from another history than the running cluster" in newer.log())
+    wait_for("it says why it waits", lambda: "has diverged from the running cluster's history" in newer.log())
     wait_for_problem(cluster, "broker_other_history")
     wait_for_records(cluster, "t", first + later)
 

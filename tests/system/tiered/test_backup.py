@@ -233,7 +233,7 @@ def test_the_runbook_for_a_disaster(tiered, tmp_path):
                           env={"PATH": f"{BUILD}:/usr/bin:/bin", **command_variables(new.bootstrap)}, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     assert done.stderr.count("making sure") == 1, "progress is not repeated in a pipe"
-    assert (done.stdout + done.stderr).count("retention by time waits") == 2, "once for each of the two commands"
+    assert (done.stdout + done.stderr).count("Time-based retention is paused") == 2, "once for each of the two commands"
     assert (read(new, "t"), committed(new, "t")) == ([(0, b"a"), (1, b"b")], 1)
     assert "alice" in new.moldau("users", "list").stdout
     destroy(new)
@@ -252,7 +252,7 @@ def test_a_clone_that_is_resumed_keeps_its_point(tiered):
             return member.call("JoinGroup", 3, group_id="app", session_timeout_ms=60000, rebalance_timeout_ms=60000,
                                protocol_type="p", protocols=[{"name": "p", "metadata": b""}])["member_id"]
         member_id = wait_for("a member", join)
-        assert "has members" in outcome(clone, "restore", *store_of(old), "--clone")[1]
+        assert "has active members" in outcome(clone, "restore", *store_of(old), "--clone")[1]
         member.call("LeaveGroup", 0, group_id="app", member_id=member_id)
     produce(old, "t", [b"c", b"d"])
     committed(old, "t", 4)

@@ -69,7 +69,7 @@ def test_a_backup_outlives_its_cluster_and_follows_the_restored_one():
 def test_a_verification_and_a_dry_run_find_one_changed_byte():
     with ControlPlane() as plane:
         fill(launch(plane, "create", "shop", *SMALL, "--backup", "400ms"), "first order\nsecond order\n")
-        assert "is whole: 2 records" in plane.clusters("verify-backup", "shop").stdout
+        assert "is intact: 2 records" in plane.clusters("verify-backup", "shop").stdout
         clusters(plane, "delete", "shop")
         assert clusters(plane, "restore", "shop", "--dry-run")["verified"]
         for piece in Path(plane.dir, "tier").rglob("*.segment"):
@@ -248,7 +248,7 @@ def test_the_commands_of_the_manual():
         fill(launch(plane, "describe", "shop"))
         clusters(plane, "delete", "shop")
         output = run_example(plane, "recovery/restoring-a-cluster.md", "If it was deleted")
-        assert output.count("retention by time waits") == 1
+        assert output.count("Time-based retention is paused") == 1
         assert read(launch(plane, "describe", "shop")) == "one\ntwo\n"
 
 
@@ -381,9 +381,9 @@ def test_a_verification_names_the_last_point_before_a_loss():
             owner = lose_only_copy(cluster, "orders")
             cluster.moldau("brokers", "accept-loss", str(owner.id))
             verify = "verify-backup", as_json(cluster, "backup", "status")["backup_id"]
-            said = wait_for("the loss", lambda: re.search(r"The last point before the loss is --at (\d+)",
+            said = wait_for("the loss", lambda: re.search(r"The last one before the loss is --at (\d+)",
                                                           plane.clusters(*verify).stdout), 60)
-            assert "is whole: 3 records" in plane.clusters(*verify, "--at", said[1]).stdout
+            assert "is intact: 3 records" in plane.clusters(*verify, "--at", said[1]).stdout
         finally:
             cluster.kill_all()
 

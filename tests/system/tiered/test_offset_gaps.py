@@ -176,7 +176,7 @@ def test_a_lost_partition_goes_on_after_what_the_groups_and_the_backup_know(tier
         assert read(cluster, "copy") == [(expected, b"new")]
         verify = "backup", "verify", *store_of(cluster), "--topic", "orders"
         [loss] = as_json(cluster, *verify)["earlier_losses"]
-        assert "orders-0 had lost records before this point. The last point before the loss is --at " \
+        assert "orders-0 had lost records before this restore point. The last one before the loss is --at " \
                f"{loss['last_point_ms']}." in cluster.moldau(*verify).stdout
         before = as_json(cluster, *verify, "--at", str(loss["last_point_ms"]))
         assert (before["state"], before["records"], before["earlier_losses"]) == ("whole", 100, [])
@@ -280,7 +280,7 @@ def test_groups_count_that_went_offline_with_the_lost_broker(tiered):
     command = "brokers", "accept-loss", str(owner.id), "--gone"
     wait_for("the offline groups",
              lambda: "no coordinator" in cluster.moldau(*command, "--dry-run", check=False).stderr, 60)
-    assert "orders-0 gives new records no offset below 80" in cluster.moldau(*command, "--bump-offsets", "0").stdout
+    assert "orders-0 assigns new records offsets of at least 80" in cluster.moldau(*command, "--bump-offsets", "0").stdout
     produce(cluster, "orders", [b"new"])
     assert first_from(cluster, 60) == (80, b"new")
 

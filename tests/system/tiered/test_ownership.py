@@ -41,7 +41,7 @@ def restart_with(broker, settings):
 
 def force_into(cluster, broker, quorum_address):
     """The broker comes from another quorum, and stays out of this one until --force-new-quorum."""
-    refusal = "from another history than the running cluster"
+    refusal = "has diverged from the running cluster's history"
     broker.stop()
     refusals = broker.log().count(refusal)
     broker.settings |= {"quorum.bootstrap": quorum_address, "broker.session.timeout.ms": 1500}
@@ -102,7 +102,7 @@ def test_a_new_copy_does_not_take_the_store_before_the_original_could_have_renew
     claims = production.objects(".claim")
     assert "--force" in staging.moldau("tier", "take-over", check=False).stderr
     assert production.objects(".claim") == claims
-    assert "owns the store now" in staging.moldau("tier", "take-over", "--force").stdout
+    assert "owns the bucket now" in staging.moldau("tier", "take-over", "--force").stdout
 
 
 def test_the_quorum_of_a_copy_does_not_delete_the_replicas_of_the_original(tiered, distant_store):
@@ -179,7 +179,7 @@ def test_a_restored_cluster_keeps_what_it_acknowledges_and_sets_the_lost_records
     wait_for("they are deleted", lambda: not lost & set(topic.objects(".segment")))
     wait_until_gone(cluster, "tier_records_set_aside", "tier_store_foreign")
     topic.assert_whole()
-    assert "owns its store already" in cluster.moldau("tier", "take-over").stdout
+    assert "owns its bucket already" in cluster.moldau("tier", "take-over").stdout
 
 
 @pytest.mark.parametrize("takes_over", [False, True])

@@ -151,7 +151,7 @@ def test_a_lost_manifest_is_made_again_from_the_segments(tiered):
     broker = topic.leader()
     wait_for("one manifest", lambda: len(topic.objects(".manifest")) == 1)
     os.truncate(topic.objects(".manifest")[0], 10)
-    wait_for("the sweep finds it", lambda: "was made again from the segments" in broker.log())
+    wait_for("the sweep finds it", lambda: "was rebuilt from the segments" in broker.log())
 
     broker.stop()
     for path in (*topic.objects(".manifest"), topic.objects(".segment")[0]):
@@ -209,7 +209,7 @@ def test_a_broker_without_a_store_blocks_enabling_and_loses_nothing(tiered):
         refusal = connection.call("CreateTopics", 7, timeout_ms=10000, topics=[
             {"name": "new", "num_partitions": 1, "replication_factor": 1,
              "configs": [{"name": "remote.storage.enable", "value": "true"}]}])["topics"][0]
-    assert refusal["error_code"] == INVALID_CONFIG and f"Broker {unable.id} has no store" in refusal["error_message"]
+    assert refusal["error_code"] == INVALID_CONFIG and f"Broker {unable.id} has no tiered storage bucket" in refusal["error_message"]
 
     able.stop()
     topic.produce(150)
@@ -264,4 +264,4 @@ def test_a_new_replica_starts_although_the_last_object_is_damaged(tiered):
     follower.start()
     cluster.wait_in_sync(topic.name)
     assert topic.segments(follower)[0] == end
-    assert "the newest object in the store is damaged or missing" in follower.log()
+    assert "the newest object in the bucket is damaged or missing" in follower.log()

@@ -159,6 +159,6 @@ def test_until_refuses_when_the_point_of_that_time_is_lost(tiered, manager_resta
 
     command = "restore", *store_of(cluster), "--topic", "orders", "--as", "then", "--until", before_loss
     status, said = outcome(cluster, *command)
-    assert status == 1 and "the store has lost a restore point of that time" in said
+    assert status == 1 and "the backup store has lost a restore point of that time" in said
     cluster.moldau(*command, "--accept-loss")
     assert read(cluster, "then") == [(0, b"first upload")]

@@ -41,10 +41,10 @@ def test_a_topic_is_taken_back_and_the_present_one_is_kept(tiered):
     cluster, right, _ = with_bad_record(tiered)
     refused = cluster.moldau("topics", "restore", "orders", "--at", right, stdin="", check=False)
     assert refused.returncode == 1 and "--yes" in refused.stderr and restores(cluster) == {}
-    assert re.search(r"point is of .* [+-]\d{4} \(.*Z\)", refused.stdout)
+    assert re.search(r"point is from .* [+-]\d{4} \(.*Z\)", refused.stdout)
     assert "Restores up to 2 records in 1 partition of orders" in refused.stdout
-    assert "has 3 offsets, is kept as orders-before-restore" in refused.stdout
-    assert "Give the time" in outcome(cluster, "topics", "restore", "orders", "--yes")[1]
+    assert "has up to 3 records, is kept as orders-before-restore" in refused.stdout
+    assert "Give a time" in outcome(cluster, "topics", "restore", "orders", "--yes")[1]
     assert "in the future" in outcome(cluster, "topics", "restore", "orders", "--at", str(int(now()) + 3600000))[1]
 
     report = as_json(cluster, "topics", "restore", "orders", "--at", right, "--yes")
@@ -68,11 +68,11 @@ def test_a_restore_is_resumed_replaced_and_cancelled(tiered):
     status, said = outcome(cluster, *back, "--at", right)
     assert status == 1 and f"running, with --at {wrong}" in said and "--replace" in said
     by_command = "restore", *store_of(cluster), "--topic", "orders", "--at", wrong
-    assert "carrying a restore out" in outcome(cluster, *by_command)[1]
+    assert "A restore is in progress" in outcome(cluster, *by_command)[1]
 
     command = [f"{BUILD}/moldau", *back, "--at", wrong, *command_options(cluster.bootstrap)]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as watcher:
-        assert "asked for before" in watcher.stdout.readline()
+        assert "requested before" in watcher.stdout.readline()
         cluster.moldau(*back, "--at", right, "--replace", "--no-wait")
         assert watcher.wait(60) == 1, "it must not take the other request's success for its own"
     wait_downloading(cluster, "orders")
@@ -131,7 +131,7 @@ def test_a_new_cluster_restores_itself(tiered):
     new.brokers[1].kill_role("tier")
     assert as_json(new, "restore", "--watch")["groups"] == 1
     assert (read(new, "orders"), committed(new, "orders")) == (GOOD, 1)
-    assert "another time" in outcome(new, "restore", "--force", "--at", wrong)[1]
+    assert "a different time" in outcome(new, "restore", "--force", "--at", wrong)[1]
 
 
 def test_a_restore_needs_the_permissions_for_what_it_does(tiered):
@@ -180,7 +180,7 @@ def test_the_commands_of_the_manual(tiered, tmp_path):
     run_examples(old, restoring, right, tmp_path)
     assert read(old, "orders") == read(old, "copy-of-orders") == GOOD and read(old, "bad-orders") == ALL
     again = outcome(old, "topics", "restore", "orders", "--at", now(), "--keep-as", "bad-orders", "--yes")[1]
-    assert "cannot be kept as bad-orders, because that name is taken" in again
+    assert "cannot be renamed to bad-orders, because that name is taken" in again
     of_copy, of_all = (as_json(old, "backup", "points", *only)["points"]
                        for only in (["--topic", "copy-of-orders"], []))
     assert len(of_copy) < len(of_all)

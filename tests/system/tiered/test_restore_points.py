@@ -332,7 +332,7 @@ def test_a_backup_that_has_never_reached_its_store_is_behind(tiered):
         cluster.create_topic("t")
         wait_for_problem(cluster, "backup_behind")
         done = cluster.moldau("backup", "status", check=False)
-        assert done.returncode == 1 and "nothing is known to be in the store" in done.stdout
+        assert done.returncode == 1 and "no records are known to be backed up" in done.stdout
 
 
 def test_objects_that_rot_are_uploaded_again_and_expired_ones_go(tiered):
@@ -459,7 +459,7 @@ def test_a_first_backup_is_incomplete_and_not_damaged(tiered):
     assert (result["ok"], result["state"]) == (False, "incomplete")
     verify += "--at", str(result["time_ms"])
     done = cluster.moldau(*verify, check=False)
-    assert done.returncode == 1 and "is incomplete" in done.stdout and "first backup had not ended" in done.stderr
+    assert done.returncode == 1 and "is incomplete" in done.stdout and "first backup had not finished" in done.stderr
     assert "damaged" not in done.stdout + done.stderr
     for piece in objects_with(cluster, b"payload"):
         piece.write_bytes(piece.read_bytes().replace(b"payload", b"PAYLOAD"))

@@ -124,7 +124,7 @@ def test_the_control_planes_file_is_checked(tmp_path):
     assert "Create or mount" in check({"rsm.config.storage.root": tmp_path / "missing"}, 0)
     assert "absolute path" in check({"rsm.config.storage.root": "relative"}, 2)
     assert "log.dirs is not one of" in check({"log.dirs": "/"}, 2)
-    assert "names no store" in check({}, 2)
+    assert "names no bucket or directory" in check({}, 2)
     with S3Mock() as s3:
         refusal_text = check(s3_settings(s3.url), 2)
     assert "use rsm.config.storage.aws.credentials.file" in refusal_text and SECRET not in refusal_text

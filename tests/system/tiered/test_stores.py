@@ -339,7 +339,7 @@ def test_the_check_says_what_to_change(s3):
         (2, "endpoint.url, such as", {"s3_endpoint_url": None}),
         (2, "without a path", {"s3_endpoint_url": s3.url + "/bucket"}),
         (2, "the name alone", {"s3_bucket_name": "s3://bucket"}),
-        (2, "go together", {"aws_secret_access_key": None}),
+        (2, "must be set together", {"aws_secret_access_key": None}),
         (2, "set only one of", {"aws_credentials_file": "/file"}),
         (2, "container.credentials.url must be", {"aws_container_credentials_url": "file:///token"}),
         (2, "not both", {"root": "/directory"}),

@@ -319,7 +319,7 @@ def test_a_repetition_is_recognized_after_the_end(tiered):
     command = "topics", "restore", "orders", "--yes", "--at", "0s"
     cluster.moldau(*command)
     first = read(cluster, "orders")
-    assert "asked for before" in cluster.moldau(*command).stdout
+    assert "requested before" in cluster.moldau(*command).stdout
     produce(cluster, "orders", [b"later"])
     status, said = outcome(cluster, *command)
     assert status == 1 and "--replace" in said
@@ -334,7 +334,7 @@ def test_a_repetition_is_recognized_after_the_end(tiered):
 def test_a_repetition_with_a_fixed_time_sets_the_positions_again(tiered):
     cluster, right, _ = with_bad_record(tiered)
     cluster.moldau(*BACK, "--at", right)
-    assert "asked for before" in cluster.moldau(*BACK, "--at", right).stdout
+    assert "requested before" in cluster.moldau(*BACK, "--at", right).stdout
     cluster.moldau("topics", "delete", "kept")
     for command in BACK, BACK[:-2]:
         committed(cluster, "orders", 2)

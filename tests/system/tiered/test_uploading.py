@@ -144,7 +144,7 @@ def test_uploads_go_on_after_an_object_that_is_lost(cluster):
     wait_for("its records have left the disk", lambda: topic.segments(topic.leader())[0] >= lost_until)
     os.unlink(topic.objects(".segment")[-1])
     topic.produce(200).wait_offloaded()
-    assert "the newest object in the store is damaged or missing" in topic.leader().log()
+    assert "the newest object in the bucket is damaged or missing" in topic.leader().log()
     topic.delete_records(lost_until)
     topic.assert_whole(lost_until)
 

@@ -34,7 +34,7 @@ Test(entry_check, acls)
 		{ ACL_TOPIC, ACL_READ, "a", "user:bob", "*", "begins with User:" },
 		{ ACL_TOPIC, ACL_READ, "a", "bob", "*", "begins with User:" },
 		{ ACL_TOPIC, ACL_READ, "a", "User:User:bob", "*", "once" },
-		{ ACL_TOPIC, ACL_READ, "a", "User:app-*", "*", "no wildcard" },
+		{ ACL_TOPIC, ACL_READ, "a", "User:app-*", "*", "not a wildcard" },
 		{ ACL_TOPIC, ACL_READ, "a", "User:CN=bob, O=Shop", "*", "commas" },
 		{ ACL_TOPIC, ACL_READ, "a", "User:bob", "app.example", "host names" },
 		{ ACL_TOPIC, ACL_READ, "a", "User:bob", "10.0.0.*", "host names" },

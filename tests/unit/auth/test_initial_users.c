@@ -29,7 +29,7 @@ Test(initial_users, mistakes_are_named)
 		{ "SCRAM-SHA-512=[name=a,password=b,iterations=100]", "4096" },
 		{ "SCRAM-SHA-512=[name=a,saltedpassword=YQ==]", "needs the salt" },
 		{ "SCRAM-SHA-512=[name=a,salt=YQ==,saltedpassword=YQ==]", "of 64" },
-		{ "SCRAM-SHA-512=[name=a,salt=YQ==,storedkey=YQ==]", "go together" },
+		{ "SCRAM-SHA-512=[name=a,salt=YQ==,storedkey=YQ==]", "must be set together" },
 		{ "SCRAM-SHA-512=[name=a,salt=YQ==,storedkey=YQ==,serverkey=YQ==]", "each key" },
 		{ "SCRAM-SHA-512=[name=a,password=b,serverkey=YQ==]", "either" },
 		{ "SCRAM-SHA-512=[name=a,password=b],SCRAM-SHA-512=[name=c,password=d]", "semicolons" },

@@ -139,9 +139,9 @@ Test(conf, listeners_of_kafkas_controllers_are_left_out)
 
 /* Settings that each make sense, and together do not. */
 static const struct { const char *text, *why; } refused[] = {
-	{ "log.dirs=/a,/b", "more than one folder" },
+	{ "log.dirs=/a,/b", "more than one directory" },
 	{ "log.dirs=", "log.dirs is empty" },
-	{ "log.dir=/a,/b", "more than one folder" },
+	{ "log.dir=/a,/b", "more than one directory" },
 };
 
 Test(conf, what_cannot_be_is_refused)

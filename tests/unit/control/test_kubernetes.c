@@ -316,7 +316,7 @@ Test(kubernetes, a_template_cannot_take_over_what_the_launcher_relies_on)
 		{ "{'brokerTemplate': {'spec': {'containers': [{'name': 'a', 'env': [{}]}]}}}", "needs a name" },
 		{ "{'quorumTemplate': {'spec': {'containers': [{'name': 'moldau', 'args': null}]}}}", "args" },
 		{ "{'clusters': {'a': {'podTemplate': {'spec': {'volumes': [{'name': 'data'}]}}}}}", "of cluster a" },
-		{ "{'storageClass': 'a'}", "no such member" },
+		{ "{'storageClass': 'a'}", "no such field" },
 	};
 	char why[CONTROL_WHY_BYTES];
 

@@ -53,7 +53,7 @@ static bool depends_on_one_machine(const char *machines, int min_isr)
 Test(machines, a_shared_machine_is_fatal_if_too_few_replicas_would_be_left)
 {
 	cr_assert(depends_on_one_machine("abcabb", 2));
-	cr_assert_str_eq(text, "b has broker-2 and broker-3, and t-0 has too few in-sync replicas without them");
+	cr_assert_str_eq(text, "b runs broker-2 and broker-3, and t-0 has too few in-sync replicas without them");
 	cr_assert(depends_on_one_machine("abcaaa", 1));
 	cr_assert(depends_on_one_machine("abaabc", 1));
 	cr_assert_not(depends_on_one_machine("abcabb", 1));
@@ -130,7 +130,8 @@ Test(machines, health_warns_of_local_volumes_that_cannot_be_copied_in_time)
 	cr_assert(is_at_risk(make_cluster("abcaa")), "the copies take turns");
 	broker_bytes++;
 	cr_assert(is_at_risk(cluster));
-	cr_assert_str_eq(text, "the machine of broker-1 has more than the 360 GB that 100 MB/s copy in 3600 s");
+	cr_assert_str_eq(text,
+			 "the machine of broker-1 stores more than the 360 GB that can be copied at 100 MB/s in 3600 s");
 	cluster_find_node(cluster, NODE_BROKER, 1)->process.has_local_volume = false;
 	cr_assert_not(is_at_risk(cluster));
 }

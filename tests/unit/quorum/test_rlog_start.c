@@ -324,7 +324,7 @@ Test(rlog, a_damaged_vote)
 		rlog_close(&w.log);
 		cr_assert(sim_fs_rot(w.fs, "/q/vote", 50));
 		cr_expect_eq(open_log(&w, why), E_DAMAGED);
-		cr_expect(strstr(why, peers ? "Empty the folder" : RLOG_ACCEPT) != NULL, "%s", why);
+		cr_expect(strstr(why, peers ? "Empty the directory" : RLOG_ACCEPT) != NULL, "%s", why);
 		rlog_close(&w.log);
 		cr_assert_eq(w.disk.disk.calls->open(&w.disk.disk, "/q/" RLOG_ACCEPT, DISK_CREATE, &file), OK);
 		w.disk.disk.calls->close(&w.disk.disk, file);

@@ -107,7 +107,7 @@ Test(decoder, the_first_columns_are_those_of_the_latest_version)
 	expect_text(bed_print_columns(), "id:long note:string");
 	expect_text(bed_decode(bed_frame(1, DATA("\2"))), "{'id':1}");
 	expect_text(decode_with_header(DATA("\0\0\0\0\1"), DATA("\4")), "{'id':2}");
-	expect_text(bed_decode(DATA("")), "! it names no schema, before its data or in a header");
+	expect_text(bed_decode(DATA("")), "! it has no schema id, either before its data or in a header");
 	bed_register("AVRO", "{");
 	cr_expect(read_first_columns() == E_BAD);
 }

@@ -170,7 +170,7 @@ Test(rows, json_primitives)
 		{ "{'type':'string','format':'date-time'}", TEXT("'1969-12-31t23:59:59.5z'"), "value:timestamptz",
 		  "{'value':-500000}" },
 		{ NULL, TEXT("'1970-01-01T00:00:00.00000102Z'"), NULL, "{'value':1,'value__nanos':20}" },
-		{ NULL, TEXT("'soon'"), NULL, "! 'soon' is no time of RFC 3339 with at most nanoseconds" },
+		{ NULL, TEXT("'soon'"), NULL, "! 'soon' is not an RFC 3339 time with at most nanosecond precision" },
 		{ "{'type':'string','format':'uuid'}", TEXT("'00000000-0000-0000-0000-0000000000ff'"), "value:uuid",
 		  "{'value':'0x000000000000000000000000000000ff'}" },
 		{ "{'type':'string','contentEncoding':'base64'}", TEXT("'YWI='"), "value:binary",

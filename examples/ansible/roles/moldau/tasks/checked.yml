@@ -13,7 +13,7 @@
 - name: Ask whether the host's release can take a change back
   become: true
   ansible.builtin.command:
-    argv: ["{{ moldau_command }}", hosts, --help]
+    argv: ["{{ moldau_command }}", hosts, install, --help]
   environment:
     PATH: "{{ moldau_path }}"
   register: moldau_help
