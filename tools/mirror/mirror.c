@@ -35,7 +35,7 @@ static const struct cli_option options[] = {
 	  "check, promote: continue even if a topic, a group or a Deny ACL is not mirrored" },
 	{ "inventory", false, NULL, "check: list everything in the source cluster, and what happens to each item" },
 	{ "topics-file", true, "FILE", "check, promote, verify: more topics or patterns, one on each line" },
-	{ "to", true, "DIRECTORY", "set-aside: where the records are saved" },
+	{ "to", true, "DIRECTORY", "set-aside: the directory in which to save the records" },
 	CLI_COMMON
 };
 
@@ -49,7 +49,7 @@ int mirror_report_refusal(const char *what, int16_t code, struct str message)
 	if ((code == KAFKA_INVALID_CONFIG || code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) && message.len > 0) {
 		snprintf(detail, sizeof detail, "%.*s", (int)message.len, message.p);
 		cli_error(what, detail, code == KAFKA_INVALID_CONFIG ? "Check the --source-config file." :
-			  "`moldau mirror describe` lists its topics, and those that are not copied.");
+			  "`moldau mirror describe` lists the mirror's topics, including those that are not copied.");
 		return CLI_FAILED;
 	}
 	if (code == KAFKA_CLUSTER_AUTHORIZATION_FAILED)
@@ -161,7 +161,7 @@ static void read_patterns(struct kc *k, const struct cli *c, const char *option,
 
 static int set_access(struct kc *k, const struct cli *c, bool copies)
 {
-	static const char what[] = "the mirror does not copy all ACLs and the quotas";
+	const char *what = copies ? "cannot turn on --copy-access" : "cannot turn off --copy-access";
 	struct set_mirror_access_response response;
 	int status = admin_command_call(k, KC_ANY, KAFKA_SET_MIRROR_ACCESS,
 					&(struct set_mirror_access_request){ get_name(c), copies }, &response, what);
@@ -266,18 +266,18 @@ static int pause_or_resume(struct kc *k, const struct cli *c)
 
 static const struct cli_verb verbs[] = {
 	{ "create", 1, 1, "NAME --source-config FILE", "start mirroring another cluster" },
-	{ "list", 0, 0, "", "list mirrors" },
+	{ "list", 0, 0, "", "list mirrors, with their state and lag" },
 	{ "describe", 1, 1, "NAME", "show a mirror's topics, lag and problems" },
-	{ "alter", 1, 1, "NAME", "change a mirror's settings" },
-	{ "promote", 1, 62, "NAME [TOPIC]...", "stop mirroring topics, and make them writable" },
-	{ "delete", 1, 1, "NAME", "delete a mirror" },
+	{ "alter", 1, 1, "NAME", "change a mirror's settings; topics that are no longer selected become writable" },
+	{ "promote", 1, 62, "NAME [TOPIC]...", "copy the last records and offsets, and make the topics writable" },
+	{ "delete", 1, 1, "NAME", "stop mirroring at once; the topics stay, and become writable" },
 	{ "check", 1, 62, "NAME [TOPIC]...", "check whether topics are ready for promotion" },
-	{ "cancel", 1, 1, "NAME", "cancel a promotion" },
-	{ "verify", 1, 62, "NAME [TOPIC]...", "compare mirrored records with the source" },
-	{ "pause", 1, 1, "NAME", "pause mirroring" },
-	{ "resume", 1, 1, "NAME", "continue mirroring" },
+	{ "cancel", 1, 1, "NAME", "cancel a promotion that is waiting for the source" },
+	{ "verify", 1, 62, "NAME [TOPIC]...", "compare the offsets and checksums of mirrored batches with the source" },
+	{ "pause", 1, 1, "NAME", "pause mirroring; the topics stay read-only" },
+	{ "resume", 1, 1, "NAME", "resume a paused mirror" },
 	{ "set-aside", 1, 1, "NAME --to DIRECTORY",
-	  "save the records that the source does not have, and remove them here" },
+	  "after create --adopt: save the records that the source lacks, and remove them here" },
 };
 
 static int run_mirror_command(const struct cli *c)
@@ -301,7 +301,8 @@ static int run_mirror_command(const struct cli *c)
 	if (run[c->verb] == mirror_check || run[c->verb] == mirror_promote || run[c->verb] == mirror_verify)
 		kc_allow_for_work(k, WORK_MS);
 	if (kc_version(k, KAFKA_DESCRIBE_MIRRORS, 0) < 0)
-		cli_error("this cluster does not support mirrors", "It is Apache Kafka, or another product.",
+		cli_error("this cluster does not support mirrors", "Only a Moldau cluster can be the target of a "
+								   "mirror.",
 			  "--bootstrap names the target; the source is in --source-config.");
 	else
 		status = run[c->verb](k, c);
@@ -318,8 +319,12 @@ const struct cli_command cmd_mirror = {
 	.examples =
 		"  moldau mirror create old --source-config source.properties --dry-run\n"
 		"  moldau mirror create old --source-config source.properties --topics 'orders.*' --throttle 50M\n"
-		"  moldau mirror describe old\n"
-		"  moldau mirror check old\n"
-		"  moldau mirror promote old\n",
+		"  moldau mirror describe old --partitions\n"
+		"  moldau mirror alter old --exclude-topics 'tmp-.*' --throttle 0\n"
+		"  moldau mirror check old --inventory\n"
+		"  moldau mirror verify old orders payments\n"
+		"  moldau mirror promote old\n"
+		"  moldau mirror promote old orders payments\n"
+		"  moldau mirror set-aside back --to saved\n",
 	.run = run_mirror_command,
 };

@@ -67,8 +67,7 @@ static void print_adopted(const struct cli *c, const json_t *topics)
 		if (json_is_true(json_object_get(row, "is_adopted")))
 			json_array_append(rows, row);
 	}
-	print_section(c, "Of those, topics that already exist here, with the number of records that only this "
-			 "cluster has:",
+	print_section(c, "Topics that already exist here (up to OWN_OFFSETS records exist only in this cluster):",
 		      rows,
 		      (const char *const[]){ "name", "own_offsets", NULL });
 	if (!has_own)
@@ -112,7 +111,7 @@ void mirror_print_created(const struct cli *c, const struct create_mirror_respon
 	if (json_array_size(topics) == 0)
 		puts("No topic of the source is selected yet.");
 	if (json_array_size(groups) == 0)
-		puts("No group is selected yet. The source lists only those that the mirror may describe.");
+		puts("No group is selected yet. The source lists only the groups that the mirror may describe.");
 	print_warnings(result);
 	json_decref(result);
 }

@@ -47,7 +47,7 @@ static void read_names(const char *path, struct topic_names *names)
 	if (!text)
 		refuse_topics_file(strerror(errno));
 	if (strlen(text) != len)
-		refuse_topics_file("It contains NUL bytes. Save it as UTF-8.");
+		refuse_topics_file("The file contains NUL bytes. Save it as UTF-8.");
 	for (char *rest, *line = strtok_r(text, "\r\n", &rest); line; line = strtok_r(NULL, "\r\n", &rest)) {
 		line += text_file_measure_mark(line, strlen(line));	/* files may have been concatenated */
 		struct str name = conf_trim((struct str){ line, (int32_t)strnlen(line, INT16_MAX) });
@@ -57,7 +57,7 @@ static void read_names(const char *path, struct topic_names *names)
 	}
 	mem_free(text);
 	if (names->n == 0)		/* that would mean all topics */
-		refuse_topics_file("It names no topic.");
+		refuse_topics_file("The file lists no topics.");
 }
 
 struct topic_names mirror_read_topics(const struct cli *c)
@@ -120,7 +120,7 @@ static void print_verdict(const struct check_mirror_response *response, int32_t 
 	if (response->findings_n == 0)
 		puts("\nNothing would block a promotion, and nothing would be lost.");
 	else if (str_is(response->findings[0].kind, "left_behind"))
-		puts("\nThe promoted topics lack records of the source.");
+		puts("\nThe source contains records that were not copied to the promoted topics.");
 	else if (!has_only_warnings(response))
 		puts("\nThe mirror is not ready: a loss blocks the entire promotion, and an obstacle blocks its own "
 		     "topic.");
@@ -266,15 +266,19 @@ static bool end_promotion(struct kc *k, const struct cli *c, enum mirror_action 
 static int give_up(struct kc *k, const struct cli *c, const struct progress *progress)
 {
 	const char *reason = progress->reason[0] ? progress->reason : NULL;
+	char hint[MIRROR_REASON_BYTES];
 
-	if (progress->waits && end_promotion(k, c, is_interrupted ? MIRROR_CANCEL : MIRROR_TIME_OUT))
+	if (progress->waits && end_promotion(k, c, is_interrupted ? MIRROR_CANCEL : MIRROR_TIME_OUT)) {
+		snprintf(hint, sizeof hint, "See `moldau mirror check %s`. --force keeps only what was copied so far.",
+			 c->args[1]);
 		cli_error(is_interrupted ? "the promotion is cancelled; the topics that are not writable are still "
 					   "mirrored" :
 			  "the promotion has timed out; the topics that are not writable are still mirrored",
-			  reason, "See `moldau mirror check`. --force keeps only what was copied so far.");
-	else
-		cli_error("the topics are not all writable yet; the cluster keeps trying", reason,
-			  "See `moldau mirror describe` and `moldau health`.");
+			  reason, hint);
+	} else {
+		snprintf(hint, sizeof hint, "See `moldau mirror describe %s` and `moldau health`.", c->args[1]);
+		cli_error("the topics are not all writable yet; the cluster keeps trying", reason, hint);
+	}
 	return CLI_FAILED;
 }
 
@@ -340,8 +344,12 @@ static int require_topics(struct kc *k, const struct cli *c)
 
 	if (status != CLI_OK || response.error_code != KAFKA_NONE || response.mirrors[0].topics_n > 0)
 		return status;
-	cli_error("cannot promote the mirror", "It has no topics, so nothing was copied.",
-		  "See `moldau mirror describe`. A pattern of --topics must match the entire topic name.");
+	char hint[MIRROR_REASON_BYTES];
+
+	snprintf(hint, sizeof hint,
+		 "See `moldau mirror describe %s`. A pattern of --topics must match the entire topic name.",
+		 c->args[1]);
+	cli_error("cannot promote the mirror", "The mirror has no topics, so nothing was copied.", hint);
 	return CLI_FAILED;
 }
 

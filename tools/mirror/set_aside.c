@@ -36,7 +36,7 @@ static int fail_file(const char *path)
 
 	snprintf(detail, sizeof detail, "%s: %s", path, strerror(errno));
 	cli_error("cannot save the records", detail,
-		  errno == EEXIST ? "Give --to a new directory. This partition is unchanged." : NULL);
+		  errno == EEXIST ? "Choose a new directory for --to. This partition is unchanged." : NULL);
 	return CLI_FAILED;
 }
 
@@ -111,7 +111,7 @@ static int write_batches(struct kc *k, const struct own_range *range, int64_t of
 		}
 		if (empty == EMPTY_FETCHES_MAX) {
 			cli_error("cannot read the records", range->topic,
-				  "They are not all committed. See `moldau health`.");
+				  "Some of the records are not committed yet. See `moldau health`.");
 			return CLI_FAILED;
 		}
 	}
@@ -226,11 +226,12 @@ int mirror_set_aside(struct kc *k, const struct cli *c)
 	mem_free(ranges);
 	if (cli_json(c))
 		cli_print_json(json_incref(rows), JSON_INDENT(2));
+	else if (status == CLI_OK && n > 0)
+		suggest_line(stdout, "The brokers now remove these records, and then copy from the source. "
+				     "`moldau log dump` reads the files.");
 	else if (status == CLI_OK)
-		suggest_line(stdout, "%s",
-			     n > 0 ? "The brokers remove them now, and follow the source. "
-				     "`moldau log dump` reads the files." :
-				     "No partition has records to set aside. See `moldau mirror describe`.");
+		suggest_line(stdout, "No partition has records to set aside. See `moldau mirror describe %s`.",
+			     c->args[1]);
 	json_decref(rows);
 	return status;
 }

@@ -99,7 +99,7 @@ json_t *mirror_read_source(const char *path)
 
 	client_config_read_file(path, &config);
 	if (!config.bootstrap)
-		refuse("it has no bootstrap.servers",
+		refuse("the file does not set bootstrap.servers",
 		       "Add the line bootstrap.servers=HOST:PORT with the source's brokers.");
 	json_t *source = json_pack("{s:s}", "security.protocol", config.sasl ?
 				   (config.tls ? "SASL_SSL" : "SASL_PLAINTEXT") : (config.tls ? "SSL" : "PLAINTEXT"));

@@ -51,8 +51,8 @@ static void print_totals(const struct cli *c, const struct totals *totals)
 		admin_command_print(c, json_incref(notable), (const char *const[]){
 			"topic", "partition", "state", "equal", "compacted", "not_copied", "reason", NULL });
 	json_decref(notable);
-	printf("%d of %d partitions are equal: %lld records have the same checksums, and compaction has changed "
-	       "%lld.\n",
+	printf("%d of %d partitions are equal. Checksums match for %lld offsets; compaction prevented the comparison "
+	       "of %lld.\n",
 	       totals->finished - totals->unequal, totals->finished, (long long)totals->equal,
 	       (long long)totals->compacted);
 	if (totals->not_copied > 0)
@@ -87,7 +87,7 @@ static int verify_all(struct kc *k, struct verify_mirror_request *request, struc
 		if (clock_os()->mono_us(clock_os()) - shown_us < PROGRESS_US)
 			continue;
 		shown_us = clock_os()->mono_us(clock_os());
-		printable_line(stderr, "%d of %d partitions and %lld records are compared", totals->finished,
+		printable_line(stderr, "checked %d of %d partitions and %lld offsets so far", totals->finished,
 			       response.partitions_total, (long long)totals->equal + totals->compacted);
 	}
 }

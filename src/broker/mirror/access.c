@@ -195,8 +195,8 @@ static void add_acl(struct task *t, const acl_resource *resource, int32_t index)
 	if (!acls_is_fence(resource, index)) {
 		t->access->acls.creations[t->access->acls.creations_n++] = acl;
 	} else if (t->check.is_running) {
-		check_add(t, FINDING_ACL, acl.principal, "Its Deny for Write on %s %.*s is assumed to fence the "
-							 "source's producers, and is not copied.",
+		check_add(t, FINDING_ACL, acl.principal, "This principal's Deny for Write on %s %.*s is assumed to "
+							 "fence the source's producers, and is not copied.",
 			  acl_resource_name(acl.resource_type), SHOWN(acl.resource_name));
 		inventory_add_left_out(t, ITEM_ACL, acl.principal, describe_acl(t, &acl));
 	}
@@ -476,7 +476,7 @@ static void check_quota(struct task *t, const struct alter_client_quotas_request
 static void check_user(struct task *t, struct str name)
 {
 	if (smap_find(&t->access->known, task_text(t, "user %.*s", SHOWN(name))))
-		inventory_add_copied(t, ITEM_USER, name, STR("This cluster has a user of this name."));
+		inventory_add_copied(t, ITEM_USER, name, STR("A user with this name exists in this cluster."));
 	else
 		inventory_add_not_carried(t, ITEM_USER, name, "This SCRAM user is missing in this cluster, and "
 							      "passwords cannot be copied. Create it with `moldau "

@@ -123,7 +123,7 @@ static void on_created(struct task *t, void *ctx, const struct kafka_result *res
 	else if (result->code == KAFKA_SECURITY_DISABLED)
 		task_warn(t, STR("The source has ACLs for these topics, but this cluster does not enforce ACLs."));
 	else if (result->code != KAFKA_NONE)
-		task_warn(t, task_text(t, "Some of the source's ACLs are refused here: %s.",
+		task_warn(t, task_text(t, "This cluster refused some of the source's ACLs with %s.",
 				       kafka_error_name(result->code)));
 }
 

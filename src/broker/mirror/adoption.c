@@ -82,11 +82,12 @@ static void finish_partition(struct task *t, struct adoption *a, struct task_top
 		a->wanted.copied_ms = c->common_timestamp;
 	topic->own_offsets += has_own_records ? here->end - parting : 0;
 	if (parting > source->end)
-		refuse(topic, task_text(t, "It cannot be adopted: partition %d begins here after the source's end.",
+		refuse(topic, task_text(t, "The topic cannot be adopted: partition %d starts here after the source's "
+					   "end offset.",
 					a->index));
 	else if (has_own_records && !t->definition->stored.adopts)
-		refuse(topic, STR("This cluster has a topic of this name with records of its own. `moldau mirror "
-				  "create --adopt` can set them aside."));
+		refuse(topic, STR("A topic with this name exists in this cluster, and contains records of its own. To "
+				  "set them aside, create the mirror with --adopt."));
 	/*
 	 * Nothing below the leader's log start was compared. A replica that was down, or a power loss, can bring
 	 * expired records of this cluster back there, in place of the source's. So every replica begins again, empty.
@@ -123,7 +124,7 @@ static void continue_partition(struct task *t, struct adoption *a, struct task_t
 	if (a->phase == HAS_BATCHES && !compare_is_over(c))
 		compare_advance(t, c);
 	if (c->error.len >= 0) {
-		refuse(topic, task_text(t, "It is not adopted yet. Partition %d: %s", a->index, c->error.p));
+		refuse(topic, task_text(t, "The topic is not adopted yet. Partition %d: %s", a->index, c->error.p));
 		topic->is_delayed = true;
 	} else if (a->phase == HAS_BOUNDS) {
 		probe(t, a, 1);
@@ -177,9 +178,9 @@ static void begin_topic(struct task *t, struct adoption *a, struct task_topic *t
 		.partings = task_alloc(t, (size_t)n, sizeof(int64_t)), .partings_n = n,
 		.approved_ends = task_alloc(t, (size_t)n, sizeof(int64_t)), .approved_ends_n = n };
 	if (n > topic->source_partitions_n) {
-		refuse(topic, STR("It cannot be adopted: it has more partitions here than at the source."));
+		refuse(topic, STR("The topic cannot be adopted: it has more partitions here than at the source."));
 	} else if (deadline_us != 0 && mirror_now_us(t->process) > deadline_us) {
-		refuse(topic, STR("It has not been compared with the source yet. The mirror keeps trying."));
+		refuse(topic, STR("The topic has not been compared with the source yet. The mirror keeps trying."));
 		topic->is_delayed = true;
 	}
 }

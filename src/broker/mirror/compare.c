@@ -63,9 +63,10 @@ static bool check_result(struct task *t, struct compared_log *log, const struct 
 {
 	if (result->response && result->code == KAFKA_NONE)
 		return true;
-	log->comparison->error = task_text(t, "Its leader %s does not serve it: %s.", is_here(log) ? "here" :
-					   "at the source", result->code ? kafka_error_name(result->code) :
-					   err_text(result->err));
+	const char *where = is_here(log) ? "here" : "at the source";
+	const char *why = result->code ? kafka_error_name(result->code) : err_text(result->err);
+
+	log->comparison->error = task_text(t, "A request to the partition's leader %s failed: %s.", where, why);
 	return false;
 }
 
@@ -80,7 +81,7 @@ static int64_t take_offset(struct task *t, struct compared_log *log, const struc
 
 	if (offset >= 0 && offset <= OFFSET_MAX)
 		return offset;
-	log->comparison->error = STR("Its leader reports an invalid offset.");
+	log->comparison->error = STR("The partition's leader reported an invalid offset.");
 	return 0;
 }
 
@@ -172,7 +173,8 @@ static void fetch_after_throttle(struct task *t, struct compared_log *log)
 		compare_fetch_side(t, c, side);
 		return;
 	}
-	c->error = task_text(t, "%s withholds offset %lld because of a quota. Raise the mirror's consumer_byte_rate.",
+	c->error = task_text(t, "%s does not return offset %lld, because a quota throttles the mirror. Raise the "
+				"mirror's consumer_byte_rate.",
 			     side == SIDE_HERE ? "This cluster" : "The source", (long long)c->offset);
 }
 
@@ -346,5 +348,6 @@ void compare_advance(struct task *t, struct comparison *c)
 		continue;
 	c->idle_rounds = c->offset > before ? 0 : c->idle_rounds + 1;
 	if (!compare_is_over(c) && c->idle_rounds == IDLE_ROUNDS_MAX)
-		c->error = task_text(t, "One side sends no usable batch for offset %lld.", (long long)c->offset);
+		c->error = task_text(t, "One of the two clusters returned no usable batch for offset %lld.",
+				     (long long)c->offset);
 }

@@ -192,8 +192,8 @@ static void respond_to_promotion(struct task *t)
 static void cancel_promotion(struct task *t, enum promotion_end why)
 {
 	if (!promotion_end(t, why))
-		task_fail(t, KAFKA_INVALID_REQUEST, "No promotion is waiting. One whose topics have stopped cannot be "
-			  "cancelled.");
+		task_fail(t, KAFKA_INVALID_REQUEST, "No promotion is waiting for the source. A promotion cannot be "
+						    "cancelled once its topics have stopped mirroring.");
 }
 
 static void set_paused(struct task *t, bool is_paused)

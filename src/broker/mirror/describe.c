@@ -28,7 +28,8 @@ static described_partition describe_partition(const struct task_topic *topic, in
 	}
 	if (!status) {
 		p.state = name_partition_state(topic->state == MIRROR_TOPIC_STOPPING ? COPY_STOPPING : COPY_WAITING);
-		p.reason = p.leader < 0 ? STR("It has no leader here.") : STR("Its leader here does not report it.");
+		p.reason = p.leader < 0 ? STR("The partition has no leader in this cluster.") :
+					  STR("The partition's leader in this cluster has not reported its status.");
 	} else {
 		p.state = name_partition_state((enum copy_state)status->state);
 		p.reason = status->reason;
@@ -40,7 +41,8 @@ static described_partition describe_partition(const struct task_topic *topic, in
 			p.own_end = status->own_end;
 		}
 		if (status->is_throttled && p.reason.len < 0)
-			p.reason = STR("The source throttles the mirror: see its quotas for this user and client id.");
+			p.reason = STR("The source throttles the mirror. Check the source's quotas for the mirror's "
+				       "user and client id.");
 	}
 	for (int32_t i = 0; i < topic->record.failures_n && topic_is_copied(topic); i++)
 		if (topic->record.failures[i].partition == index) {

@@ -106,7 +106,7 @@ static void on_changed(struct task *t, void *ctx, const struct kafka_result *res
 
 	if (!response || response->responses_n != 1 || kafka_error_retriable(result->code)) {
 		note_delay(t);
-		inventory_add_not_carried(t, ITEM_GROUP_SETTING, group, "%s could not be stored here just now.",
+		inventory_add_not_carried(t, ITEM_GROUP_SETTING, group, "%s could not be stored in this cluster yet.",
 					  pair.p);
 	} else if (result->code != KAFKA_NONE) {
 		struct str why = response->responses[0].error_message;

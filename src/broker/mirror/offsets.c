@@ -122,13 +122,14 @@ static void take_group(struct task *t, const struct list_groups_response_listed_
 	if (name.len <= 0 || name.len > GROUP_NAME_MAX || memchr(name.p, 0, (size_t)name.len)) {
 		if (selection_has(&d->groups, name))
 			inventory_add_not_carried(t, ITEM_GROUP, name,
-						  "Its id is empty, has a zero byte or has more than "
-						  "%d bytes, so its offsets are not copied.",
+						  "The group id is empty, contains a NUL byte or is longer than %d "
+						  "bytes, so its offsets are not copied.",
 						  GROUP_NAME_MAX);
 		return;
 	}
 	if (!has_offsets(listed->protocol_type) && !is_share_group) {
-		inventory_add_copied(t, ITEM_GROUP, name, STR("It has no offsets. Its members form it again here."));
+		inventory_add_copied(t, ITEM_GROUP, name, STR("This type of group commits no offsets. Its members "
+							      "create it again when they connect here."));
 		return;
 	}
 	struct task_group *group = find_group(t, name);
@@ -251,12 +252,12 @@ static void finish_commit(struct task *t, struct group_commit *commit, const str
 
 	if (copied + moved < commit->partitions) {
 		fail_group(t, group, result->response ? kafka_error_text(result->code) :
-			   "Its coordinator here is unavailable.",
+			   "The group's coordinator in this cluster is unavailable.",
 			   !result->response || kafka_error_retriable(result->code) ||
 				   result->code == KAFKA_POLICY_VIOLATION);
 	} else {
 		group->state = moved > 0 ? "moved" : "copied";
-		group->reason = moved > 0 ? "It has had members here, or has committed here itself." : NULL;
+		group->reason = moved > 0 ? "The group has had members or committed offsets in this cluster." : NULL;
 		group->partitions = copied;
 		group->checksum = commit->checksum;
 		group->copied_us = mirror_now_us(t->process);
@@ -392,7 +393,7 @@ static bool has_offsets_to_copy(struct task *t, struct task_group *group, const 
 		group->state = "failed";
 		group->reason = "The source cannot return the group's offsets.";
 	} else if (!result->response || error != KAFKA_NONE) {
-		fail_group(t, group, "Its coordinator at the source does not serve it at the moment.", true);
+		fail_group(t, group, "The group's coordinator at the source is unavailable.", true);
 	} else {
 		return true;
 	}

@@ -17,7 +17,7 @@
 #define OFFSET_MAX (INT64_C(1) << 62)
 #define GAPS_SKIPPED_MAX 4		/* in search of the last real batch */
 
-static const char waits_for_replicas[] = "It has too few in-sync replicas here.";
+static const char waits_for_replicas[] = "The partition has too few in-sync replicas here.";
 
 struct warming {
 	struct disk_op op;		/* first member */
@@ -207,11 +207,12 @@ static const char *find_obstacle(const struct copy_partition *p)
 	struct bells *bells = process_of(p)->env->bells;
 
 	if (rejoin_has_own_records(p))
-		return "It has records that the source lacks. `moldau mirror set-aside` saves and removes them.";
+		return "The partition contains records that the source lacks. `moldau mirror set-aside` saves and "
+		       "removes them.";
 	if (p->topic->copier->mirror->definition->stored.is_paused)
 		return "The mirror is paused.";
 	if (p->has_enough_replicas && p->topic->is_adopting)
-		return "Its topic is being adopted.";
+		return "The topic is being adopted.";
 	if (!p->has_enough_replicas)
 		return waits_for_replicas;
 	if (atomic_load(bell_word(bells, BELL_OVER_LIMIT)))
@@ -274,7 +275,8 @@ void partition_set_source_start(struct copy_partition *p, int64_t offset)
 	p->needs_source_start = false;
 	if (offset <= wanted) {
 		if (p->out_of_range > 1)
-			set_error(p, "The source's log ends before the mirror's: it has lost copied records.");
+			set_error(p, "The source's log ends before the mirror's: the source has lost records that were "
+				     "already copied.");
 		return;
 	}
 	if (offset - p->end > GAP_MAX) {
@@ -471,7 +473,7 @@ static void apply_error(struct copy_partition *p, int16_t error)
 	if (error == KAFKA_TOPIC_AUTHORIZATION_FAILED) {
 		set_error(p, "The source does not allow the mirror to read the topic.");
 	} else if (kafka_error_retriable(error)) {
-		p->obstacle = "Its leader at the source does not serve it at the moment.";
+		p->obstacle = "The partition's leader at the source is unavailable.";
 		pause_for(p, 5 * RETRY_US);
 	} else {
 		set_error(p, kafka_error_text(error));

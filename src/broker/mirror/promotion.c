@@ -38,13 +38,13 @@ static struct str find_partition_wait(struct task *t, const struct task_topic *t
 	int64_t end = index < topic->source_partitions_n ? topic->source_partitions[index].end : -1;
 
 	if (!status)
-		return task_text(t, "The leader of partition %d here does not respond.", index);
+		return task_text(t, "The leader of partition %d in this cluster does not respond.", index);
 	if (status->reason.len > 0)
 		return task_text(t, "Partition %d: %.*s", index, status->reason.len, status->reason.p);
 	if (end < 0)
 		return task_text(t, "The source did not return the end offset of partition %d.", index);
 	if (status->state != COPY_MIRRORING || status->open_producers_n < 0 || status->high_watermark != end)
-		return STR("Its lag is not zero yet. Have all producers stopped writing to the source?");
+		return STR("The topic's lag is not zero yet. Have all producers stopped writing to the source?");
 	if (status->open_producers_n > 0)
 		return task_text(t, "Partition %d has an open transaction of producer %lld.", index,
 				 (long long)status->open_producers[0]);
@@ -59,7 +59,7 @@ static struct str find_wait(struct task *t, const struct task_topic *topic)
 		if (!has_failed(topic) || (topic->statuses[i] && topic->statuses[i]->state == COPY_FAILED))
 			wait = find_partition_wait(t, topic, i);
 	if (wait.len < 0 && topic->source_partitions_n > topic->partitions)
-		return STR("It has fewer partitions here than at the source.");
+		return STR("The topic has fewer partitions here than at the source.");
 	return wait;
 }
 
@@ -88,7 +88,7 @@ void promotion_judge(struct task *t)
 		others_wait |= topic->wait.len >= 0 && !has_failed(topic);
 	}
 	if (is_whole && others_wait)
-		hold_ready_topics(t, STR("It waits for the mirror's other topics."));
+		hold_ready_topics(t, STR("The topic is waiting for the mirror's other topics."));
 }
 
 static void on_leaders(struct task *t, void *ctx, const struct kafka_result *result)
@@ -109,7 +109,8 @@ static void on_leaders(struct task *t, void *ctx, const struct kafka_result *res
 		}
 	}
 	if (!is_confirmed)
-		hold_ready_topics(t, STR("Not all of the source's brokers confirm who leads its partitions."));
+		hold_ready_topics(t, STR("Not all of the source's brokers have confirmed the leaders of the topic's "
+					 "partitions."));
 }
 
 /* A deposed leader that has not noticed tells an end that is too low. Its successor knows a higher epoch. */

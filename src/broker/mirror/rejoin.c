@@ -7,8 +7,9 @@
 #include "base/assert.h"
 #include "broker/mirror/copier.h"
 
-static const char cannot_be_cut[] = "It cannot be adopted: its own records are tiered, or it is compacted and has "
-				    "older records than the source. Delete the topic here to copy it afresh.";
+static const char cannot_be_cut[] = "The partition cannot be adopted: its own records are tiered, or it is compacted "
+				    "and contains older records than the source. Delete the topic here to copy it "
+				    "again.";
 
 bool rejoin_has_own_records(const struct copy_partition *p)
 {

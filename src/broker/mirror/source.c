@@ -223,8 +223,9 @@ int16_t source_explain(const struct kafka_result *result, const char *request, c
 		return KAFKA_BROKER_NOT_AVAILABLE;
 	}
 	if (result->err == E_VERSION) {
-		(void)snprintf(text, cap, "The source has no version of %s that a mirror can use. It must be Kafka "
-			       "2.8 or later.", request);
+		(void)snprintf(text, cap, "The source supports no version of %s that a mirror can use. The source must "
+					  "be Kafka 2.8 or later.",
+			       request);
 		return KAFKA_UNSUPPORTED_VERSION;
 	}
 	if (result->err == E_PERM) {

@@ -9,9 +9,9 @@ typedef struct mirror_status_response_partition partition_status;
 const char *status_failure_reason(enum mirror_failure failure)
 {
 	if (failure == FAILURE_MISSED_TOMBSTONES)
-		return "It lagged for longer than delete.retention.ms, and the source has compacted it since: "
-		       "tombstones and transaction markers may have been missed. Raise that setting at the source, and "
-		       "delete the topic here to copy it again.";
+		return "The partition lagged for longer than delete.retention.ms, and the source has compacted it "
+		       "since: tombstones and transaction markers may have been missed. Raise that setting at the "
+		       "source, and delete the topic here to copy it again.";
 	return "The source's log has diverged from what was copied, as after an unclean election. Delete the topic "
 	       "here to copy it again.";
 }
@@ -23,11 +23,12 @@ static const char *find_source_obstacle(const struct copy_partition *p)
 	const struct link *link = p->link;
 
 	if (!link)
-		return c->error[0] ? c->error : c->has_metadata ? "It has no leader at the source." : NULL;
+		return c->error[0] ? c->error : c->has_metadata ? "The partition has no leader at the source." :
+								  NULL;
 	if (link->error[0])
 		return link->error;
 	if (link->is_busy && mirror_now_us(c->process) - link->sent_us > SILENCE_US)
-		return "Its leader at the source does not respond.";
+		return "The partition's leader at the source does not respond.";
 	return NULL;
 }
 

@@ -122,17 +122,17 @@ static struct task_topic *add_selected_topic(struct task *t, const source_topic 
 
 	/* Its ACLs are stored before its creation is refused, and those of "*" would be for all topics. */
 	if (name.len != prefix.len + found->name.len || !has_only_topic_characters(name) || meta_topic_internal(name))
-		topic->conflict = STR("Its name is not valid.");
+		topic->conflict = STR("The topic's name would not be valid in this cluster.");
 	else if (found->topic_authorized_operations != INT32_MIN &&
 		 !(found->topic_authorized_operations >> ACL_READ & 1))
-		topic->conflict = STR("The source does not allow the mirror to read it.");
+		topic->conflict = STR("The source does not allow the mirror to read the topic.");
 	if (topic->conflict.len >= 0 || !image_topic_by_name(t->process->image, name, &here))
 		return topic;
 	if (mirror_is_read_only(here.mirror)) {
-		topic->conflict = STR("Another mirror has a topic of this name.");
+		topic->conflict = STR("A topic with this name belongs to another mirror.");
 		return topic;
 	}
-	topic->conflict = STR("This cluster has a topic of this name already, which is left alone.");
+	topic->conflict = STR("A topic with this name already exists in this cluster, and is left alone.");
 	adoption_consider(t, topic, &here, &found->topic_id);
 	return topic;
 }
@@ -168,13 +168,13 @@ static void add_to_inventory(struct task *t, const source_topic *found)
 	if (!selection_has(&d->topics, found->name))
 		inventory_add_left_out(t, ITEM_TOPIC, found->name, STR("The mirror does not select it."));
 	else if (!d->stored.detect_topics && !d->stored.selection_is_new)
-		inventory_add_left_out(t, ITEM_TOPIC, found->name, STR("The mirror takes no new topics."));
+		inventory_add_left_out(t, ITEM_TOPIC, found->name, STR("The mirror does not add new topics."));
 	else if (found->is_internal)
-		inventory_add_not_carried(t, ITEM_TOPIC, found->name, "The source calls it an internal topic, so it is "
-								      "not copied.");
+		inventory_add_not_carried(t, ITEM_TOPIC, found->name, "The source marks the topic as internal, so it "
+								      "is not copied.");
 	else
-		inventory_add_not_carried(t, ITEM_TOPIC, found->name, "The source lists it with an error, or without "
-					  "partitions, so it is not copied. Repair it there, or exclude it.");
+		inventory_add_not_carried(t, ITEM_TOPIC, found->name, "The source lists the topic with an error, or "
+					  "without partitions, so it is not copied. Repair it there, or exclude it.");
 }
 
 static void check_source(struct task *t, const struct metadata_response *metadata)
@@ -268,8 +268,9 @@ static void keep_everything(struct task *t, struct task_topic *topic)
 
 	topic->settings = unlimited;
 	topic->settings_n = sizeof unlimited / sizeof *unlimited;
-	task_warn(t, task_text(t, "The source does not allow the mirror to read the settings of %s, so it has no "
-			       "retention here.", topic->source_name.p));
+	task_warn(t, task_text(t, "The source does not allow the mirror to read the settings of %s, so its retention "
+				  "is unlimited here.",
+			       topic->source_name.p));
 }
 
 static void take_settings(struct task *t, const source_settings *found)
@@ -282,7 +283,8 @@ static void take_settings(struct task *t, const source_settings *found)
 	if (is_denied && !t->definition->stored.copy_settings)
 		keep_everything(t, topic);
 	else if (is_denied && topic_is_new(topic))
-		topic->conflict = STR("The source does not allow the mirror to read its settings (DescribeConfigs).");
+		topic->conflict = STR("The source does not allow the mirror to read the topic's settings "
+				      "(DescribeConfigs).");
 	else if (is_denied)
 		task_warn(t, task_text(t, "The source does not allow the mirror to read the settings of %s.",
 				       topic->source_name.p));
@@ -444,12 +446,12 @@ static void add_new_topic(struct task *t, struct task_topic *topic, struct updat
 	int64_t *starts = task_alloc(t, (size_t)starts_n, sizeof *starts);
 
 	if (!topic->settings)
-		delay_topic(topic, STR("The source has not returned its settings yet."));
+		delay_topic(topic, STR("The source has not returned the topic's settings yet."));
 	for (int32_t i = 0; i < starts_n; i++) {
 		starts[i] = topic->source_partitions[i].end;
 		if (starts[i] < 0)
-			delay_topic(topic, STR("The source has not returned the end offset of each of its partitions "
-					       "yet."));
+			delay_topic(topic, STR("The source has not returned the end offsets of all the topic's "
+					       "partitions yet."));
 	}
 	if (topic->is_delayed)
 		return;

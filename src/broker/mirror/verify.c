@@ -99,7 +99,7 @@ static bool begin_partition(struct task *t, struct verification *v)
 		return true;
 	}
 	v->comparison = (struct comparison){ .topic = topic, .index = v->index++,
-					     .error = STR("The source does not have it.") };
+					     .error = STR("The partition does not exist at the source.") };
 	add_result(v);
 	return true;
 }

@@ -142,10 +142,10 @@ static void report_health(struct replicator_driver *d, const struct describe_mir
 	char message[CONTROL_WHY_BYTES];
 
 	if (str_is(mirror->state, "promoted")) {
-		set_state(d, "RUNNING", "PROMOTED", "Its mirror was promoted, so nothing is copied any more. "
-			  "Delete the replicator.");
+		set_state(d, "RUNNING", "PROMOTED", "The replicator's mirror was promoted, so nothing is copied any "
+						    "more. Delete the replicator.");
 	} else if (str_is(mirror->state, "paused")) {
-		set_state(d, "RUNNING", "PAUSED", "Its mirror is paused. Run `moldau mirror resume`.");
+		set_state(d, "RUNNING", "PAUSED", "The replicator's mirror is paused. Run `moldau mirror resume`.");
 	} else if (d->source_error[0]) {
 		set_state(d, "RUNNING", "SOURCE_SETTINGS", d->source_error);
 	} else if (mirror->last_error.len > 0) {

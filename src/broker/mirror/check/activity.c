@@ -56,7 +56,7 @@ struct str activity_describe_recent(struct task *t, const struct task_topic *top
 {
 	long long age_s = (mirror_wall_ms(t->process) - topic->recent_record_ms) / 1000;
 
-	return task_text(t, "It was written to at the source %lld %s ago. Make sure that all its producers have "
+	return task_text(t, "The topic was written to at the source %lld %s ago. Make sure that all its producers have "
 			    "stopped, including those that rarely write.",
 			 age_s < 0 ? 0 : age_s < 120 ? age_s :
 						       age_s / 60,

@@ -180,7 +180,8 @@ static void judge_transaction(struct task *t, const struct task_topic *topic, in
 
 	if (!t->source) {
 		check_add(t, FINDING_TRANSACTION, topic->name, "The open transaction of producer %lld in partition %d "
-			  "is aborted here, whatever becomes of it at the source.", (long long)producer, index);
+							       "is aborted here, even if the source commits it.",
+			  (long long)producer, index);
 		return;
 	}
 	if (findings_of(t)->n[FINDING_TRANSACTION] > 10 * FINDINGS_OF_KIND_MAX)	/* each costs a search */
@@ -210,7 +211,8 @@ static void judge_partition(struct task *t, const struct task_topic *topic, int3
 	const partition_status *status = topic->statuses[index];
 
 	if (!status) {
-		check_add(t, FINDING_PARTITION, topic->name, "The leader of partition %d here does not respond.",
+		check_add(t, FINDING_PARTITION, topic->name, "The leader of partition %d in this cluster does not "
+							     "respond.",
 			  index);
 		return;
 	}
@@ -258,12 +260,12 @@ static struct str find_group_obstacle(const struct task *t, const struct task_gr
 	if (group->state && group->reason)
 		return str_of(group->reason);
 	if (group->uses_chosen_topic && group->is_used_here && !group->is_share_group)
-		return STR("It has had members here, so its offsets are not copied. Delete it here with `moldau "
-			   "groups delete` to have them copied.");
+		return STR("The group has had members in this cluster, so its offsets are not copied. To copy them, "
+			   "delete the group here with `moldau groups delete`.");
 	if (group->uses_chosen_topic && reported.len > 0)
 		return reported;
 	if (group->uses_chosen_topic && group->is_streams_group && !serves_streams_groups(t))
-		return STR("Its offsets are copied, but group.protocol=streams needs a finalized upgrade, a "
+		return STR("The group's offsets are copied, but group.protocol=streams needs a finalized upgrade, a "
 			   "kafka.version of 4.2 or later, and the feature streams.version. Change this cluster, or "
 			   "start the application here with group.protocol=classic.");
 	return STR_NULL;
@@ -292,16 +294,17 @@ static void judge_group(struct task *t, struct task_group *group, const struct m
 
 	group->is_reported_as_moved = is_reported_as_moved(troubled, name);
 	if (group->uses_chosen_topic && group->has_members)
-		check_add(t, FINDING_MEMBERS, name, "It has members at the source. Records that they consume from "
-						    "now on will be consumed again here.");
+		check_add(t, FINDING_MEMBERS, name, "The group has members at the source. Records that they consume "
+						    "from now on will be consumed again here.");
 	if (group->uses_chosen_topic && !group->is_selected)
-		check_add(t, FINDING_GROUP, name, "It reads these topics, but the mirror does not select it.");
+		check_add(t, FINDING_GROUP, name, "The group reads mirrored topics, but the mirror does not select "
+						  "it.");
 	if (!group->is_selected)
 		inventory_add_left_out(t, ITEM_GROUP, name, STR("The mirror does not select it."));
 	else if (obstacle.len >= 0)
 		inventory_add_not_carried(t, ITEM_GROUP, name, "%.*s", obstacle.len, obstacle.p);
 	else if (!group->uses_chosen_topic)
-		inventory_add_left_out(t, ITEM_GROUP, name, STR("It has no offsets in these topics."));
+		inventory_add_left_out(t, ITEM_GROUP, name, STR("The group has no committed offsets in these topics."));
 	else
 		inventory_add_copied(t, ITEM_GROUP, name, STR(""));
 }

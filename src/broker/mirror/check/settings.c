@@ -67,18 +67,18 @@ static void add_broker_setting(struct task *t, const struct broker_settings *set
 		break;
 	case SETTING_SAME:
 		inventory_add_copied(t, ITEM_BROKER_SETTING, setting->name,
-				     STR("This cluster's value works just as well."));
+				     STR("This cluster's value is compatible with the source's."));
 		break;
 	case SETTING_DIFFERS:
 		inventory_add_not_carried(t, ITEM_BROKER_SETTING, setting->name,
-					  "It is %.*s at the source, and %.*s here. If applications rely on it, set it "
-					  "on this cluster's brokers.",
+					  "The value is %.*s at the source, and %.*s here. If applications rely on it, "
+					  "set it on this cluster's brokers.",
 					  SHOWN(setting->value), SHOWN(our_value));
 		break;
 	case SETTING_UNSUPPORTED:
 		inventory_add_not_carried(t, ITEM_BROKER_SETTING, setting->name,
-					  "It is %.*s at the source, and has no effect in Moldau. Make sure that no "
-					  "application relies on it.",
+					  "The value is %.*s at the source, and has no effect in Moldau. Make sure "
+					  "that no application relies on it.",
 					  SHOWN(setting->value));
 		break;
 	}
@@ -175,7 +175,7 @@ static void take_topic(struct task *t, struct topic_batch *batch, const describe
 		return;
 	if (found->error_code != KAFKA_NONE && t->definition->stored.copy_settings)
 		inventory_add_not_carried(t, ITEM_TOPIC_SETTING, topic->name,
-					  "The source did not return its settings: %s",
+					  "The source did not return the topic's settings: %s",
 					  kafka_error_text(found->error_code));
 	batch->topics[batch->n] = topic;
 	batch->own[batch->n] = keep_own_settings(t, found);

@@ -15,8 +15,8 @@ static void on_tokens(struct task *t, void *ctx, const struct kafka_result *resu
 	for (int32_t i = 0; response && i < response->tokens_n; i++)
 		inventory_add_not_carried(
 			t, ITEM_TOKEN, response->tokens[i].principal_name,
-			"Moldau has no delegation tokens, so the token %.*s will not log in here. Give "
-			"its application a SCRAM user.",
+			"Moldau has no delegation tokens, so the token %.*s will not work here. Give the application "
+			"that uses it a SCRAM user.",
 			SHOWN(response->tokens[i].token_id));
 }
 
