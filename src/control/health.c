@@ -115,7 +115,7 @@ bool health_may_show(const struct control *control, const struct caller *caller,
 static const char *choose_advice(const listed_problem *problem)
 {
 	if (str_is(problem->code, "broker_down"))
-		return "The control plane heals it. The cluster's operations show the progress.";
+		return "The control plane heals the broker. The cluster's operations show the progress.";
 	return problem->advice.p;
 }
 

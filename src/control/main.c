@@ -173,7 +173,7 @@ static void set_afresh_used(struct daemon *d, bool value)
 	else if (!value)
 		unlink(AFRESH_FILE);
 	else if (fs_ensure_file(AFRESH_FILE, "true\n", 0600) != OK)
-		log_os("control", LOG_OS_WARN, "cannot note that start-afresh was used", strerror(errno),
+		log_os("control", LOG_OS_WARN, "cannot record that start-afresh was used", strerror(errno),
 		       "Remove that setting.");
 }
 

@@ -42,7 +42,7 @@ static const struct setting {
 	{ "port-range", AT(port_range), NULL, "FIRST-LAST: client ports of local clusters, on all addresses" },
 	{ "advertised-ports", AT(advertised_ports), NULL,
 	  "PORT,...: the ports that clients use, if port-range is mapped" },
-	{ "aws-only-options", AT(aws_only_options), "refuse", "store: accept KMS keys and such, without effect" },
+	{ "aws-only-options", AT(aws_only_options), "refuse", "store: accept AWS-only options, without effect" },
 	{ "strict", AT(strict), "false", "refuse what Amazon MSK refuses; needs no value" },
 	{ "region", AT(region), "us-east-1", "the region in ARNs" },
 	{ "separate-regions", AT(separate_regions), "false", "each region has its own resources; needs no value" },

@@ -92,7 +92,7 @@ int iam_change(const struct cli *c, const struct msk_client *client, const char 
 	int status = msk_call(client, method, target, input, &response);
 
 	if (status == CLI_OK && !response) {
-		cli_error("it does not exist", c->args[1], NULL);
+		cli_error("there is no such resource", c->args[1], NULL);
 		return CLI_FAILED;
 	}
 	if (status == CLI_OK && cli_json(c))

@@ -121,6 +121,7 @@ const struct cli_command cmd_roles = {
 	.options = options,
 	.examples = "  moldau roles create billing --policy billing.json --trust-policy trust.json\n"
 		    "  moldau roles set-policy billing --read-only\n"
-		    "  moldau roles set-trust-policy billing --trust-policy trust.json\n",
+		    "  moldau roles set-trust-policy billing --trust-policy trust.json\n"
+		    "  moldau roles set-provider https://kubernetes.default.svc.cluster.local --key-set keys.json\n",
 	.run = run_roles_command,
 };

@@ -42,7 +42,7 @@ static const struct shape kafka_cluster_shape[] = {
 	OBJECT("clientAuthentication", false,
 	       OBJECT("saslScram", false, CHOICE("mechanism", true, "SHA256|SHA512"), ARN("secretArn", true)),
 	       OBJECT("mTLS", false, ARN("secretArn", true)),
-	       { "saslOAuthBearer", SHAPE_OBJECT, .feature = "An OAuth login to the source" }),
+	       { "saslOAuthBearer", SHAPE_OBJECT, .feature = "OAuth authentication to the source" }),
 	OBJECT("encryptionInTransit", false, CHOICE("encryptionType", true, "TLS"),
 	       { "rootCaCertificate", SHAPE_TEXT, .min = 1, .max = 32768 }),
 	{ 0 },

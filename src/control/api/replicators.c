@@ -101,7 +101,7 @@ static bool check_version(struct call *call, const json_t *replicator, const cha
 {
 	return !version || strcmp(version, replicator_get_current_version(replicator)) == 0 ||
 	       call_fail(call, API_BAD_REQUEST, "currentVersion",
-			 "currentVersion is not that of the replicator. DescribeReplicator returns it.");
+			 "currentVersion is not the replicator's current version. DescribeReplicator returns it.");
 }
 
 static bool is_name_taken(const struct call *call, const char *name)

@@ -145,7 +145,7 @@ void handle_cancel_operation(struct call *call)
 	if (!op)
 		call_fail(call, API_CONFLICT, "clusterArn", "No change of this cluster is under way.");
 	else if (wanted && !json_equal(wanted, arn))
-		call_fail(call, API_CONFLICT, "clusterOperationArn", "That is not the change that is under way.");
+		call_fail(call, API_CONFLICT, "clusterOperationArn", "That operation is not the one in progress.");
 	else if (!operation_cancel(op))
 		call_fail(call, API_CONFLICT, "clusterArn", "The rollback of this change is about to begin.");
 	else
@@ -245,7 +245,7 @@ static bool check_fewer_brokers(struct call *call, int64_t brokers)
 	measure_volumes(call->cluster, &total, &largest);
 	if (total / GIB > FILL_MAX * volume_gib * (double)brokers)
 		return call_fail(call, API_BAD_REQUEST, "targetNumberOfBrokerNodes",
-				 "The cluster's %.1f GiB would fill %d volumes by more than %.0f %%. Grow them first.",
+				 "The cluster's %.1f GiB would fill %d volumes to more than %.0f %%. Grow them first.",
 				 total / GIB, (int)brokers, FILL_MAX * 100);
 	return true;
 }
@@ -305,7 +305,7 @@ void handle_reboot_broker(struct call *call)
 	if (!updates_check_cluster(call))
 		return;
 	if (!conf_parse_int(str_of(text), &id) || id < 1 || id > cluster_count_brokers(call->cluster))
-		call_fail(call, API_BAD_REQUEST, "brokerIds", "The cluster has the brokers 1 to %d.",
+		call_fail(call, API_BAD_REQUEST, "brokerIds", "Broker ids must be from 1 to %d.",
 			  cluster_count_brokers(call->cluster));
 	else
 		update_add_restart(begin_with_members(call, &operation_reboot, NULL, json_object()),

@@ -176,7 +176,7 @@ static void record_move(struct balancer *b, const struct mover_move *move)
 	meta_balancing_format(&to, move->topic, move->index, &move->target);
 	snprintf(text, sizeof text, "partition=%.260s from=%.160s to=%.160s: %s", to.key, from.target, to.target,
 		 reason);
-	log_event(b, move->copies ? "a replica is moved" : "a leadership is moved", text);
+	log_event(b, move->copies ? "moving a replica" : "moving a leader", text);
 	if (!cluster_get_balancing_moves(b->cluster))
 		cluster_put_balancing_moves(b->cluster, json_array());
 	json_t *listed = cluster_get_balancing_moves(b->cluster);
@@ -203,7 +203,7 @@ static void on_written(void *ctx, int err, int64_t zxid, const struct q_op_resul
 	mover_settle(&b->mover, err == OK);
 	snprintf(text, sizeof text, "moves=%u", b->cancelled);
 	if (err == OK && b->cancelled > 0)
-		log_event(b, "moves of replicas are cancelled", text);
+		log_event(b, "cancelling replica moves", text);
 }
 
 static void write_batch(struct balancer *b, struct mover_batch batch)
@@ -487,7 +487,7 @@ static void check_cluster(struct balancer *b, const struct meta *meta, struct ba
 	if (hold.operation)
 		set_obstacle(b, MOVER_DISTURBED, hold.operation, "is under way");
 	else if (node || !meta)
-		set_obstacle(b, MOVER_DISTURBED, node ? node->name : "the quorum", "does not serve");
+		set_obstacle(b, MOVER_DISTURBED, node ? node->name : "the quorum", "is unavailable");
 	else if (hold.broker)
 		set_obstacle(b, MOVER_DISTURBED, hold.broker->name, hold.broker_state);
 	else

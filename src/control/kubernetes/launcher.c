@@ -66,7 +66,7 @@ static bool has_clusters(struct launcher *l, char *why)
 		json_object_foreach(kubernetes_of(l)->objects.caches[kinds[i]].objects, name, object) {
 			if (kube_is_terminating(object) || !record_get(object, "metadata.labels." LABEL_CLUSTER_ID))
 				continue;
-			snprintf(why, CONTROL_WHY_BYTES, "there is the %s %.200s", kube_kinds[kinds[i]].name, name);
+			snprintf(why, CONTROL_WHY_BYTES, "found %s %.200s", kube_kinds[kinds[i]].name, name);
 			return true;
 		}
 	}

@@ -232,7 +232,7 @@ int kubernetes_start(struct launcher *l, struct node *node, char *why)
 	const json_t *set = kube_find(&k->objects, KUBE_STATEFUL_SET, manifest_name(node, "", name));
 
 	if (state->stop != STOP_NONE && record_int(set, "spec.replicas") > 0) {	/* it is meant for the next run too */
-		snprintf(why, CONTROL_WHY_BYTES, "its pod is yet to be stopped");
+		snprintf(why, CONTROL_WHY_BYTES, "waiting for its pod to be stopped");
 		return E_AGAIN;
 	}
 	state->stop = STOP_NONE;

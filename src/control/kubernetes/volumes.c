@@ -179,7 +179,7 @@ static void describe_expansion(const json_t *claim, char *ret)
 			 "");
 	for (size_t i = 0; i < json_array_size(conditions); i++)
 		if (strstr(record_text(json_array_get(conditions, i), "type"), "ResizeError"))
-			snprintf(ret, CONTROL_WHY_BYTES, "claim %s is not expanded: %s", name,
+			snprintf(ret, CONTROL_WHY_BYTES, "claim %s cannot be expanded: %s", name,
 				 record_text(json_array_get(conditions, i), "message"));
 }
 

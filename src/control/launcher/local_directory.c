@@ -105,7 +105,7 @@ bool local_has_clusters(struct launcher *l, char *why)
 	struct findings findings = { .kafka_id = "" };
 
 	visit_entries(((const struct local_launcher *)l)->options.directory, "clusters", inspect_cluster, &findings);
-	snprintf(why, CONTROL_WHY_BYTES, "there is the volume %.400s", findings.foreign);
+	snprintf(why, CONTROL_WHY_BYTES, "found volume %.400s", findings.foreign);
 	return findings.foreign_volumes > 0;
 }
 
@@ -118,7 +118,7 @@ void local_find_directory(struct launcher *l, struct cluster *cluster)
 	visit_entries(directory, "volumes", inspect_volume, &findings);
 	cluster->has_name_conflict = findings.foreign_volumes > 0 && findings.own_volumes == 0;
 	if (cluster->has_name_conflict)
-		log_os("control", LOG_OS_WARN, "the directory of a cluster belongs to another of that name", directory,
+		log_os("control", LOG_OS_WARN, "a cluster's directory belongs to another of the same name", directory,
 		       "It is left alone. The state is older than that cluster: restore a newer backup.");
 }
 

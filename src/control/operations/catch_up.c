@@ -45,7 +45,7 @@ static void catch_up_tiering(struct cluster *cluster, const struct meta *meta)
 		return;
 	set_in_specs(cluster, "storageMode", json_string("TIERED"));
 	tiered_storage_assign(cluster);
-	log_change(cluster, "it has tiered storage");
+	log_change(cluster, "it uses tiered storage");
 }
 
 static void adopt_published_ports(struct node *node, const struct meta_broker *broker)
@@ -80,7 +80,7 @@ static void catch_up_security(struct cluster *cluster, const struct meta *meta, 
 	if (security_record_adopt(cluster, meta, update)) {
 		if (cluster_get_published(cluster))
 			catch_up_published_ports(cluster, meta);
-		log_change(cluster, "it has other security settings, and keeps them");
+		log_change(cluster, "its security settings differ, and are kept");
 	}
 	security_record_update(cluster, meta);
 }
@@ -123,7 +123,7 @@ static bool adopt_broker(struct cluster *cluster, const struct meta *meta, char 
 	monitor_add_node(node);
 	include_in_update(node);
 	set_in_specs(cluster, "numberOfBrokerNodes", json_integer(node->id));
-	snprintf(why, CONTROL_WHY_BYTES, "it has %s", node->name);
+	snprintf(why, CONTROL_WHY_BYTES, "it also includes %s", node->name);
 	log_change(cluster, why);
 	return true;
 }
@@ -164,5 +164,5 @@ void catch_up_record(struct cluster *cluster)
 		return;
 	catch_up_tiering(cluster, meta);
 	if (configuration_layer_adopt(cluster, meta, update ? update->record : NULL))
-		log_change(cluster, "it has other settings than its configuration, and keeps them");
+		log_change(cluster, "its settings differ from its configuration, and are kept");
 }

@@ -116,7 +116,7 @@ enum step_result last_point_await(struct operation *op)
 	struct cluster *cluster = op->cluster;
 
 	if (!cluster->monitor || cluster_get_restore(cluster) || !backups_outlive(cluster)) {
-		step_set_detail(op, "the cluster makes no backup");
+		step_set_detail(op, "the cluster is not backed up");
 		return STEP_DONE;
 	}
 	if (!op->state) {

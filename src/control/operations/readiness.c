@@ -17,7 +17,7 @@ static struct unready_node judge_node(struct node *node, const struct meta *meta
 	if (operation_find_for_node(node))
 		return (struct unready_node){ .node = node, .what = "is being healed" };
 	if (!node->serving || !meta || node->unreachable)
-		return (struct unready_node){ .node = node, .what = "does not serve" };
+		return (struct unready_node){ .node = node, .what = "is unavailable" };
 	if (control_now_ms() < node->trusted_from_ms)
 		return (struct unready_node){ .node = node, .what = "has just started" };
 	if (node->process.is_evicted && !node->stop_requested)

@@ -72,7 +72,7 @@ void audit_append(struct control *control, enum audit_kind kind, json_t *entry)
 	bool failed = !line || fs_append_line(path, line, FILE_BYTES_MAX) != OK;
 
 	if (failed && !failing)
-		log_os("control", LOG_OS_ERROR, "cannot write the audit log; calls go on without it", strerror(errno),
+		log_os("control", LOG_OS_ERROR, "cannot write the audit log; calls are not recorded", strerror(errno),
 		       "See whether the data directory's disk is full.");
 	failing = failed;
 	if (line && kind != AUDIT_HARMLESS_READ) {

@@ -115,7 +115,7 @@ const char *ca_rotation_begin_for_cluster(struct cluster *cluster)
 	char name[NAME_CHARS + 1];
 
 	if (is_rotating(cluster->record))
-		return "The cluster's CA is being replaced already.";
+		return "The cluster's CA is already being replaced.";
 	if (!cluster_is_in_state(cluster, "ACTIVE") || count_waiting_nodes(cluster, false) > 0)
 		return "The cluster must be active, and no node may be waiting for certificates.";
 	record_random_text(name, NAME_CHARS);

@@ -268,7 +268,7 @@ static void on_login_failed(void *ctx, const char *address, const char *why)
 	json_t *detail = json_sprintf("%s: %s", address, why);
 
 	(void)ctx;
-	log_os("control", LOG_OS_WARN, "the login to a broker failed", json_string_value(detail), NULL);
+	log_os("control", LOG_OS_WARN, "authentication to a broker failed", json_string_value(detail), NULL);
 	json_decref(detail);
 }
 

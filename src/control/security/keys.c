@@ -49,7 +49,7 @@ const char *keys_parse_chosen(const char *text, struct chosen_key *ret)
 	if (id_len == 0 || id_len > KEYS_ID_CHARS_MAX || text[id_len] != ':')
 		return "it must be ID:SECRET, with an id of 1 to 64 letters, digits, '_' and '-'";
 	if (strncmp(text, ROLE_SESSION_KEY_PREFIX, strlen(ROLE_SESSION_KEY_PREFIX)) == 0)
-		return "ids that begin with " ROLE_SESSION_KEY_PREFIX " are those of temporary keys";
+		return "ids that begin with " ROLE_SESSION_KEY_PREFIX " are reserved for temporary keys";
 	const char *secret = text + id_len + 1;
 	size_t len = strspn(secret, ALPHANUMERIC "_-./+=");
 

@@ -503,7 +503,7 @@ static bool check_move(struct call *call, json_t *secret, const char *label, con
 		return call_fail(call, API_INVALID_PARAMETER, NULL,
 				 "The version %s has this staging label. Give it as RemoveFromVersionId.", owner);
 	return to || strcmp(label, SECRET_CURRENT) != 0 ||
-	       call_fail(call, API_INVALID_PARAMETER, NULL, SECRET_CURRENT " can only move to another version.");
+	       call_fail(call, API_INVALID_PARAMETER, NULL, SECRET_CURRENT " can be moved, but not removed.");
 }
 
 static void move_label(struct call *call, json_t *secret)

@@ -128,7 +128,7 @@ static int64_t choose_duration_s(struct call *call, const json_t *role)
 	if (conf_parse_int(str_of(record_text(call->input, "DurationSeconds")), &duration) && duration > 0 &&
 	    duration <= max)
 		return duration;
-	call_fail(call, API_VALIDATION, NULL, "DurationSeconds may be %lld at most for this role.", (long long)max);
+	call_fail(call, API_VALIDATION, NULL, "DurationSeconds must not exceed %lld for this role.", (long long)max);
 	return 0;
 }
 
@@ -228,7 +228,7 @@ static const char *verify_with_provider(const json_t *provider, struct str token
 /* Returns the principal of the token's provider as a new string, or NULL after failing the call. */
 static json_t *verify_web_identity(struct call *call, struct buf *attributes)
 {
-	const char *why = "no identity provider has its key", *id;
+	const char *why = "no identity provider lists its signing key", *id;
 	struct str token = str_of(record_text(call->input, "WebIdentityToken"));
 	json_t *provider, *principal = NULL;
 	struct buf subject;

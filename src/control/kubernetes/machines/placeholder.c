@@ -129,7 +129,7 @@ int kubernetes_confirm_unmounted(const struct control *control, uint64_t *since_
 		*since_ms = control_now_ms();
 	if (control_now_ms() - *since_ms >= wait_ms || mutant(TRUSTS_FIRST_START))
 		return OK;
-	snprintf(why, CONTROL_WHY_BYTES, "a placeholder runs on a new volume there, and the pod has %llu s to follow",
+	snprintf(why, CONTROL_WHY_BYTES, "a placeholder runs on a new volume there, and the pod has %llu s to start",
 		 (unsigned long long)(wait_ms / 1000));
 	return E_AGAIN;
 }

@@ -115,6 +115,6 @@ bool pool_upgrade_describe_risk(const struct cluster *cluster, const struct meta
 		return false;
 	if (cluster->control->lost_machine_ms > 0)
 		return describe_long_wait(local, ret);
-	snprintf(ret, CONTROL_WHY_BYTES, "replace-machine-after-s is 0, so none is replaced");
+	snprintf(ret, CONTROL_WHY_BYTES, "replace-machine-after-s is 0, so no lost volume is replaced");
 	return true;
 }
