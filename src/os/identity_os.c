@@ -128,5 +128,6 @@ const char *identity_forbids_founding(void)
 	const char *path = getenv(IDENTITY_FOUNDED_VARIABLE);
 
 	return path && access(path, F_OK) == 0 ? "all quorum nodes have empty directories, but this cluster has had "
-		"data: are their volumes mounted? No new quorum is founded" : NULL;
+						 "data: are their volumes mounted? No new quorum is formed" :
+						 NULL;
 }

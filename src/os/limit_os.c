@@ -28,7 +28,7 @@ static const struct {
 			       "Raise TasksMax in the systemd unit, the container's pids limit, or `ulimit -u`." },
 	[LIMIT_OS_DISK_THREADS] = { "requests to the disk wait for a thread", "They are served in turn." },
 	[LIMIT_OS_HANDSHAKES] = { "TLS handshakes wait while established connections are served",
-				  "They are served in turn. If this goes on, let clients keep their connections." },
+				  "They are served in turn. If this persists, make clients reuse their connections." },
 };
 
 static const char *log_role;

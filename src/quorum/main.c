@@ -66,11 +66,11 @@ static const struct option_row {
 	char *value;
 	size_t cap;
 } arg_rows[] = {
-	{ "node-id", "number of this node in the quorum (0)", arg_set.node_id, sizeof arg_set.node_id },
+	{ "node-id", "id of this node in the quorum (0)", arg_set.node_id, sizeof arg_set.node_id },
 	{ "data-dir", "directory of the log and snapshots", arg_set.data_dir, sizeof arg_set.data_dir },
 	{ "listen", "HOST:PORT for brokers and tools", arg_set.listen, sizeof arg_set.listen },
 	{ "metrics", "HOST:PORT of /metrics; none when not given", arg_set.metrics, sizeof arg_set.metrics },
-	{ "cluster-id", "22 characters; made at the first start when not given", arg_set.cluster_id,
+	{ "cluster-id", "22 characters; generated at the first start when not given", arg_set.cluster_id,
 	  sizeof arg_set.cluster_id },
 	{ "peer-listen", "HOST:PORT for the other nodes of the quorum", arg_set.peer_listen,
 		sizeof arg_set.peer_listen },
@@ -78,7 +78,7 @@ static const struct option_row {
 	  sizeof arg_set.peer_address },
 	{ "voters", "members of a new quorum: ID@HOST:PORT,... of their peer ports", arg_set.voters,
 		sizeof arg_set.voters },
-	{ "join", "HOST:PORT,... of members of a quorum to be joined", arg_set.join, sizeof arg_set.join },
+	{ "join", "HOST:PORT,... of the peer ports of an existing quorum", arg_set.join, sizeof arg_set.join },
 	{ "observer", "true: join as a non-voting observer", arg_set.observer, sizeof arg_set.observer },
 	{ "heartbeat-ms", "the leader's heartbeat interval (50)", arg_set.beat_ms, sizeof arg_set.beat_ms },
 	{ "election-timeout-ms", "minimum; randomized up to twice that (300)", arg_set.elect_ms,
@@ -104,7 +104,7 @@ static const struct option_row {
 	  sizeof arg_set.import_logs },
 	{ "force-new-quorum", "true: the other members are lost for good; make this node the only one, then exit",
 	  arg_set.force, sizeof arg_set.force },
-	{ "restore", "FILE of moldau backup metadata: fill an empty data-dir from it, then exit", arg_set.restore,
+	{ "restore", "FILE: restore `moldau backup metadata` output into an empty data-dir, then exit", arg_set.restore,
 	  sizeof arg_set.restore },
 	{ "snapshot-log-bytes", "bytes of log between snapshots (67108864)", arg_set.snapshot_bytes,
 	  sizeof arg_set.snapshot_bytes },
@@ -494,7 +494,7 @@ static void on_fatal(void *user, const char *what, int err)
 {
 	(void)user;
 	log_os("quorum", LOG_OS_ERROR, what, err_text(err),
-	       err == E_EXIST ? NULL : "the process ends; a restart recovers what was synced");
+	       err == E_EXIST ? NULL : "the process exits; a restart recovers all synced data");
 	_exit(3);
 }
 
@@ -536,7 +536,7 @@ static void on_rotate(void *ctx, int signo)
 	(void)ctx;
 	(void)signo;
 	if (log_os_reopen() != OK)
-		log_os("quorum", LOG_OS_ERROR, "cannot open the log file again", arg_set.log_output, NULL);
+		log_os("quorum", LOG_OS_ERROR, "cannot reopen the log file", arg_set.log_output, NULL);
 }
 
 static void on_hup(void *ctx, int signo)

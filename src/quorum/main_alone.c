@@ -140,8 +140,8 @@ static void say(const struct alone *a, bool only_check)
 	if (n->raft.recovering)
 		printf("  lost          its log was damaged; entries that only other nodes stored are discarded\n");
 	if (only_check) {
-		printf("Compare with the other nodes that are left: the one whose last entry has the highest term, and "
-		       "of these\nthe highest index, is the most up to date.\n");
+		printf("Compare with the other surviving nodes. The most up-to-date node is the one whose last entry "
+		       "has\nthe highest term or, if the terms are equal, the highest index.\n");
 		return;
 	}
 	printf("Start it as before.");
@@ -150,8 +150,8 @@ static void say(const struct alone *a, bool only_check)
 			printf("%s%u", sep, a->role.members[i].id);
 			sep = ", ";
 		}
-	puts(a->role.nmembers == 1 ? "" : ") before you start them; they then join this node.\nNodes without --voters that "
-	     "name this node need --join with its peer address.");
+	puts(a->role.nmembers == 1 ? "" : ") before you start them; they then join this node.\nIf a node's --voters does not "
+	     "list this node, start it with --join and this node's peer address instead.");
 }
 
 static int check(const struct alone *a, char *why, size_t cap)

@@ -97,8 +97,8 @@ static void say(const struct zk_import *im, const struct node_config *conf, uint
 	else
 		printf("%s can be imported\n", im->dir);
 	printf("  nodes         %llu, %llu of them ephemeral\n"
-	       "  sessions      %u; ephemerals of %u that had ended were left out\n"
-	       "  last zxid     0x%llx, %llu transactions of %u logs after the snapshot\n"
+	       "  sessions      %u; the ephemeral nodes of %u ended sessions were skipped\n"
+	       "  last zxid     0x%llx, %llu transactions from %u logs after the snapshot\n"
 	       "  tree digest   ZooKeeper's own: %s\n",
 	       (unsigned long long)nodes, (unsigned long long)ephemerals, im->stats.sessions,
 	       im->stats.ended, (unsigned long long)im->stats.zxid, (unsigned long long)im->stats.transactions,
@@ -149,7 +149,7 @@ const char *main_import_wanted(struct disk *d, const char *dir, const char *log_
 			 "readable, or start with --import-zookeeper none to begin empty", where, err_text(err));
 		return text;
 	}
-	snprintf(text, sizeof text, "%.200s holds a ZooKeeper's data, and a new quorum would begin empty: stop that "
+	snprintf(text, sizeof text, "%.200s holds ZooKeeper data, and a new quorum would begin empty: stop that "
 		 "ZooKeeper and run this node once with --import-zookeeper %.200s; or start it with --import-zookeeper "
 		 "none to start empty", where, dir);
 	return text;

@@ -90,8 +90,8 @@ static void print_logins(const struct coord *tree)
 	printed += print_names(tree, "/tokens", "key-", "access key");
 	printed += print_names(tree, "/tokens", "signer-", "access key or role");
 	if (printed > 0)
-		puts("These can log in after the restore, with their secrets of that time. If you have removed or "
-		     "changed one since, do that again.");
+		puts("These can log in after the restore, with the secrets that they had when the copy was made. "
+		     "If you have removed or changed any of them since, do that again.");
 }
 
 int main_restore(struct loop_os *loop, struct disk *d, const struct node_config *conf, const char *path,

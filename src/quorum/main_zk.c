@@ -116,7 +116,7 @@ int zk_main_read(struct zk_main *m, const char *path, char *why)
 	err = read_settings(m, dynamic, why);
 	if (err || !m->conf.dynamic_file[0])
 		return err;
-	snprintf(why, ZK_CONF_WHY, "%.300s is a dynamicConfigFile and names one itself: take that line out", dynamic);
+	snprintf(why, ZK_CONF_WHY, "%.300s is a dynamicConfigFile and names one itself: remove that line", dynamic);
 	return E_BAD;
 }
 
@@ -187,7 +187,7 @@ int zk_main_member(struct zk_main *m, bool observes, char *node_id, size_t id_ca
 		snprintf(mine, sizeof mine, "%u", s->id);
 		if (strcmp(mine, node_id) == 0) {
 			if (s->observer && !observes) {
-				snprintf(why, ZK_CONF_WHY, "server.%u, this one, is an observer: start it with --join "
+				snprintf(why, ZK_CONF_WHY, "server.%u (this node) is an observer: start it with --join "
 					 "HOST:PORT and --observer true", s->id);
 				return E_BAD;
 			}

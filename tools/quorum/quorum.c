@@ -36,7 +36,7 @@ static const struct cli_option options[] = {
 	{ "tls-ca", true, "FILE", "the CA of the quorum nodes, in PEM (or $MOLDAU_TLS_CA)" },
 	{ "days", true, "N", "certs: how long a certificate is valid (default 825)" },
 	{ "output", true, "FORMAT", "table (default) or json" },
-	{ "timeout", true, "SECONDS", "how long to wait for the quorum (default 30)" },
+	{ "timeout", true, "SECONDS", "how long to wait for the quorum (default 30; 5 for status)" },
 	{ "help", false, NULL, "this text" },
 	{ NULL, false, NULL, NULL }
 };
@@ -457,15 +457,15 @@ int quorum_open(struct quorum *q, const struct cli *c)
 
 static const struct cli_verb verbs[] = {
 	{ "status", 0, 0, "", "show the members, their roles and their lag" },
-	{ "add", 2, 2, "ID HOST:PORT", "add a member" },
+	{ "add", 2, 2, "ID HOST:PORT", "add a node that was started with --join, by its peer address" },
 	{ "remove", 1, 1, "ID", "remove a member" },
 	{ "transfer", 0, 1, "[ID]", "transfer leadership to another member" },
-	{ "snapshot", 0, 0, "", "make the members write a snapshot" },
+	{ "snapshot", 0, 0, "", "make the leader write a snapshot" },
 	{ "ls", 1, 1, "PATH", "list a znode's children" },
 	{ "get", 1, 1, "PATH", "print a znode's data" },
-	{ "set", 2, 2, "PATH VALUE", "create or change a znode" },
+	{ "set", 2, 2, "PATH VALUE", "change a znode's data, or create a znode with --create" },
 	{ "delete", 1, 1, "PATH", "delete a znode" },
-	{ "watch", 1, 1, "PATH", "print a znode's changes as they happen" },
+	{ "watch", 1, 1, "PATH", "print the znodes under a path, then each change as it happens" },
 	{ "certs", 3, 63, "DIR node|client|reader NAME [HOST...]", "create a certificate for a quorum node or client" },
 };
 
@@ -489,6 +489,14 @@ const struct cli_command cmd_quorum = {
 	.verbs_n = sizeof verbs / sizeof *verbs,
 	.options = options,
 	.examples = "  moldau quorum status --quorum 10.0.0.1:9093,10.0.0.2:9093,10.0.0.3:9093\n"
-		    "  moldau quorum ls /topics\n",
+		    "  moldau quorum add 4 10.0.0.4:9094\n"
+		    "  moldau quorum remove 3\n"
+		    "  moldau quorum transfer 2\n"
+		    "  moldau quorum ls /topics\n"
+		    "  moldau quorum get /app --output json\n"
+		    "  moldau quorum set /app blue --create\n"
+		    "  moldau quorum delete /app --version 0\n"
+		    "  moldau quorum watch /topics --count 1\n"
+		    "  moldau quorum certs /root/ca node q1 q1.example.com 10.0.0.1\n",
 	.run = run_quorum_command,
 };

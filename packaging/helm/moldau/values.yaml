@@ -18,7 +18,7 @@ storageClass: ""
 encryptedStorageClasses: {}
 # The DNS suffix of Services, for the certificates.
 clusterDomain: cluster.local
-# A node runs where this label's value is the name of its subnet. "none": anywhere.
+# A node runs on machines whose value of this label is the name of the node's subnet. "none": anywhere.
 zoneLabel: topology.kubernetes.io/zone
 # The user, group and fsGroup of all pods. "none" leaves them to the platform, as OpenShift requires.
 userId: 10001
@@ -39,7 +39,7 @@ control:
   # With these requests, the limits default to 2 CPUs and 2Gi.
   resources:
     requests: {cpu: 100m, memory: 128Mi}
-  # For the pods of the control plane and of its store.
+  # For the pods of the control plane and of its state store.
   nodeSelector: {}
   tolerations: []
   podTemplate: {}
@@ -77,12 +77,12 @@ nodes:
   forceDelete: true
   # true: a ClusterRole lets the control plane read Nodes and PersistentVolumes, to detect deleted machines.
   # Set it with local volumes: the nodes of a deleted machine are then replaced at once.
-  # With any volumes, it lets health warn of a state store that is in too few zones.
+  # With any volumes, it enables the health warning about a state store that spans too few zones.
   readMachines: false
   # offline: the storage driver expands only detached volumes, so brokers are stopped for it, one at a time.
   volumeExpansion: online
 
-# For single clusters, by name: labels, annotations, storageClass, and the four templates of nodes.
+# Overrides for individual clusters, by name: labels, annotations, storageClass, and the four templates of nodes.
 clusters: {}
 
 # The bucket of backups, and of clusters with the storage mode TIERED. Without one, both are refused. The control plane
@@ -147,7 +147,7 @@ publicAccess:
   hostname: ""
   annotations: {}
 
-# Closes the ports of the store, of replication and of the clusters' quorums to all pods but their own.
+# Restricts the ports of the state store, of replication and of each cluster's quorum to the pods that belong to them.
 networkPolicy:
   enabled: true
   # Who may reach the other ports, each as the list "from" of an ingress rule. Empty: anybody.

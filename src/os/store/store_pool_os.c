@@ -548,7 +548,7 @@ static bool may_start_thread(const struct lane *lane)
 
 static void fail_as_hung(struct store_job *job)
 {
-	finish(job, store_fail(&job->copy, E_TIMEOUT, HINT_HUNG, "the store's directory made no progress for %u ms: %s",
+	finish(job, store_fail(&job->copy, E_TIMEOUT, HINT_HUNG, "the storage directory made no progress for %u ms: %s",
 			       job->lane->pool->backend->timeout_ms, job->key));
 }
 

@@ -391,8 +391,8 @@ static int load_entries(struct rlog *l, const char *path, const uint8_t *p, uint
 	}
 	/* Alone, what a snapshot has was durable in the log before: one that ends before has lost more. */
 	if (last && expect <= l->snaps[0] && load->may_recover && !has_peers(l, load)) {
-		snprintf(why, cap, "%s ends with entry %llu, and the snapshot has %llu: what was acknowledged after it "
-			 "is lost: " WAYS_OUT, path, (unsigned long long)expect - 1, (unsigned long long)l->snaps[0]);
+		snprintf(why, cap, "%s ends with entry %llu, but the snapshot covers %llu, so acknowledged entries "
+			 "are lost: " WAYS_OUT, path, (unsigned long long)expect - 1, (unsigned long long)l->snaps[0]);
 		return E_DAMAGED;
 	}
 	err = last ? cut(l, path, p, at, len) : OK;
@@ -520,7 +520,7 @@ static int leave_old(struct rlog *l)
 
 static int check_short(struct rlog *l, const struct rlog_load *load, char *why, size_t cap)
 {
-	snprintf(why, cap, "%s: the log ends with entry %llu, and it had %llu: what was acknowledged after it is lost: "
+	snprintf(why, cap, "%s: the log ends with entry %llu, but it had reached %llu, so acknowledged entries are lost: "
 		 WAYS_OUT, l->dir, (unsigned long long)l->last, (unsigned long long)l->sure);
 	l->recovering = has_peers(l, load);
 	if (!l->recovering && !accepted(l))

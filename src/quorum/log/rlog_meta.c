@@ -47,7 +47,7 @@ static int check_meta(struct rlog *l, const struct rlog_config *conf, const char
 	char cluster[64] = "";
 
 	if (sscanf(text, "format=%u\n", &format) == 1 && (format < RLOG_FORMAT_MIN || format > RLOG_FORMAT)) {
-		snprintf(why, cap, "%s has format %u, this program knows %u to %u", l->dir, format, RLOG_FORMAT_MIN,
+		snprintf(why, cap, "%s has format %u; this release reads %u to %u", l->dir, format, RLOG_FORMAT_MIN,
 			 RLOG_FORMAT);
 		return E_VERSION;
 	}

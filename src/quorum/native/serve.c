@@ -650,7 +650,7 @@ static bool on_odd_length(void *user, struct net_conn *nc, uint32_t length)
 
 	if (length >> 16 == NET_TLS_LENGTH && !c->known) {
 		snprintf(detail, sizeof detail, "from=%s", c->s->net->calls->peer(nc));
-		c->s->conf.on_log(c->s->conf.user, "a client wants TLS, and this node has no certificate", detail);
+		c->s->conf.on_log(c->s->conf.user, "a client uses TLS, but this node has no certificate", detail);
 	}
 	return false;
 }

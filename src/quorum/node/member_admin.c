@@ -284,8 +284,8 @@ void member_fail(struct node *n)
 		struct node_admin *a = n->admins;
 
 		n->admins = a->next;
-		a->done(a, E_UNSURE, "this node is going down");
+		a->done(a, E_UNSURE, "this node is shutting down");
 	}
 	if (n->image)
-		n->image->done(n->image, E_UNSURE, "this node is going down");
+		n->image->done(n->image, E_UNSURE, "this node is shutting down");
 }

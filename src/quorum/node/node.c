@@ -218,7 +218,7 @@ int node_step(struct node *n, struct raft_event *ev)
 
 	if (err == E_DAMAGED)
 		n->conf.on_fatal(n->conf.user,
-			"a leader contradicts what is committed here, or there are two in one term", err);
+			"a leader contradicts committed entries, or one term has two leaders", err);
 	if (err)
 		return err;
 	do_effects(n, &fx);
@@ -753,7 +753,7 @@ void node_seal(struct node *n)
 {
 	note_sure(n);
 	if (node_idle(n) && !n->log.vote.on && !n->log.dead && n->born && rlog_vote_now(&n->log) != OK)
-		node_log(n, "the vote file could not be written", "at the end, which does no harm");
+		node_log(n, "the vote file could not be written", "at shutdown, which is harmless");
 }
 
 void node_stats(const struct node *n, struct node_stats *ret)

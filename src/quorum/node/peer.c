@@ -540,7 +540,7 @@ static bool caller_on_odd_length(void *user, struct net_conn *net, uint32_t leng
 
 	if (length >> 16 == NET_TLS_LENGTH && !c->greeted) {
 		snprintf(detail, sizeof detail, "from=%s", c->p->net->calls->peer(net));
-		c->p->ev.on_log(c->p->user, "a peer wants TLS, and this node has no certificate", detail);
+		c->p->ev.on_log(c->p->user, "a peer uses TLS, but this node has no certificate", detail);
 	}
 	return false;
 }
