@@ -160,7 +160,7 @@ const char *entry_check_quota_name(enum quota_entity_type type, struct str name)
 	if (name.len < 0)
 		return NULL;
 	if (ends_with(name, STR("*")) || str_is(name, "<default>"))
-		return "a quota is for one exact name; the default quota is for all that have none";
+		return "a quota is for one exact name; the default quota applies to every name without its own quota";
 	if (type == QUOTA_USER)
 		return entry_check_user(name);
 	if (type == QUOTA_IP)

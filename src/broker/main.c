@@ -222,7 +222,7 @@ int main(int argc, char **argv)
 	}
 	if (o.check)
 		return puts(check_store(h.conf) ? "the settings are valid" :
-			    "the settings are valid, but the store failed its check") < 0;
+			    "the settings are valid, but the bucket failed its check") < 0;
 	count_processes(&h);
 	if (getrlimit(RLIMIT_NOFILE, &lim) == 0) {
 		lim.rlim_cur = lim.rlim_max;

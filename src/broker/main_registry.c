@@ -125,7 +125,7 @@ int registry_preflight(const struct conf *conf, void (*on_warning)(void *ctx, co
 		rc = E_BAD;
 	}
 	if (rc == OK && has_listener(conf, false) && has_sasl_over_tls(settings))
-		on_warning(NULL, "the schema registry takes passwords without TLS; use https in " SETTING);
+		on_warning(NULL, "the schema registry accepts passwords without TLS; use https in " SETTING);
 	security_settings_release(settings);
 	mem_free(settings);
 	return rc;

@@ -380,7 +380,7 @@ static bool open_tls(struct child *r)
 	if (!cert)			/* then there is neither: the settings were checked */
 		return true;
 	if (tls_os_new_encrypted(cert, key, password, ca, TLS_CLIENT_NEED, &r->tls, why, sizeof why) != OK) {
-		log_os(r->name, LOG_OS_ERROR, "no TLS with the quorum", why,
+		log_os(r->name, LOG_OS_ERROR, "cannot set up TLS for the quorum connection", why,
 		       "Correct quorum.tls.* or the files that it names.");
 		return false;
 	}

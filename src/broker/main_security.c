@@ -115,7 +115,7 @@ static void warn_about_listener(const struct listener_security *l, void (*on_war
 	char text[WHY_BYTES];
 
 	if (!l->tls && (l->mechanisms[SASL_PLAIN] || l->mechanisms[SASL_OAUTHBEARER])) {
-		(void)snprintf(text, sizeof text, "listener %.*s takes passwords or tokens without TLS; use SASL_SSL",
+		(void)snprintf(text, sizeof text, "listener %.*s accepts passwords or tokens without TLS; use SASL_SSL",
 			       (int)l->name.len, l->name.p);
 		on_warning(NULL, text);
 	}
@@ -190,7 +190,7 @@ int security_preflight(const struct conf *conf, void (*on_warning)(void *ctx, co
 			 "the store's credentials");
 	if (rc == OK && settings->secured && !conf_is_set(conf, "quorum.tls.certificate"))
 		on_warning(NULL,
-			   "the quorum is reached without TLS: whoever it admits can read credentials "
+			   "the connection to the quorum does not use TLS: anyone whom the quorum admits can read credentials "
 			   "and change ACLs; set quorum.tls.certificate, quorum.tls.key and quorum.tls.ca");
 	security_settings_release(settings);
 	mem_free(settings);

@@ -258,7 +258,7 @@ static int16_t begin_reassignment(struct control *x, struct meta_part *p, const 
 			      control_num(x, "The replication factor is changed from ", factor, " to ", n, "."));
 	if (!partition_reassign(p, &target))
 		return refuse(ret_message, KAFKA_INVALID_REPLICA_ASSIGNMENT,
-			      control_num(x, "Old and new replicas together are more than ", META_REPLICAS_MAX,
+			      control_num(x, "The number of old and new replicas together exceeds ", META_REPLICAS_MAX,
 					  ": move the partition in two steps.", 0, ""));
 	return KAFKA_NONE;
 }

@@ -290,7 +290,7 @@ struct backup_age meta_backup_age(const struct meta *m, int64_t interval_ms, int
 	else if (age.is_behind)
 		text_add(&t, round->finished_number < round->number ?
 				     "the uploads of the next restore point" :
-				     "the store");
+				     "the backup store");
 	return age;
 }
 

@@ -157,7 +157,7 @@ static const char *check_claims(json_t *claims, const struct jwt_rules *rules, i
 	if (not_before && (!read_time(not_before, &begins_ms) || now_ms < begins_ms - skew_ms))
 		return "the token is not valid yet";
 	if (rules->issuer.len >= 0 && !str_eq(rules->issuer, json_member_str(claims, "iss")))
-		return "the token has another issuer";
+		return "the token's issuer is not the expected issuer";
 	if (rules->audiences.len >= 0 && !has_audience(json_object_get(claims, "aud"), rules->audiences))
 		return "the token is for another audience";
 	buf_put_str(subject, name);

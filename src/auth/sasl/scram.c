@@ -183,7 +183,7 @@ const char *scram_server_finish(struct scram *s, const struct scram_credential *
 	    !is_own_header(s, binding))
 		return MALFORMED;
 	if (!ends_with_nonce(s, nonce))
-		return "the nonce is not the one of this exchange";
+		return "the nonce does not belong to this exchange";
 	buf_u8(&s->transcript, ',');
 	buf_put_str(&s->transcript, without_proof);
 	if (s->transcript.bad)

@@ -662,13 +662,12 @@ static void publish(struct agent *a)
 	if (rc != OK) {			/* it stays dirty */
 		a->m->base.gen = 0;
 		if (a->publish_us == 0)
-			agent_log(a, LOG_ERROR, "the cluster image cannot be published: nobody sees changes of topics "
-				  "and settings", err_text(rc), a->env->run_dir);
+			agent_log(a, LOG_ERROR, "metadata cannot be published: this broker's processes see no changes to topics and settings", err_text(rc), a->env->run_dir);
 		a->publish_us = agent_now_us(a) + REPUBLISH_US;
 		return;
 	}
 	if (a->publish_us != 0)
-		agent_log(a, LOG_INFO, "the cluster image is published again", NULL, NULL);
+		agent_log(a, LOG_INFO, "metadata is published again", NULL, NULL);
 	a->publish_us = 0;
 	a->dirty = false;
 	a->published = true;

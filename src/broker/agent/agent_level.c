@@ -70,7 +70,7 @@ static void explain_wait(struct agent *a)
 	snprintf(detail, sizeof detail, "level=%d needed=%d", meta_level(a->m), META_LEVEL_FLOOR);
 	agent_log(a, LOG_ERROR, "this broker waits, because the cluster's feature level is too low", detail,
 		  "If all other nodes run release " META_LEVEL_FLOOR_RELEASE ", run `moldau upgrade finalize` of this "
-		  "release, with --bootstrap a broker that serves. Otherwise install this release on all quorum nodes, "
+		  "release, with a serving broker as --bootstrap. Otherwise install this release on all quorum nodes, "
 		  "which then raise the level.");
 }
 

@@ -170,8 +170,8 @@ static void watch_registration(struct agent *a)
 		return;
 	a->asked_told = true;
 	agent_log(a, LOG_WARN, "the quorum does not register this broker: clients cannot find it",
-		  a->asked_err != OK ? err_text(a->asked_err) : "it does not answer",
-		  "Registration is retried; see the log of moldau-quorum, and whether its disk is full.");
+		  a->asked_err != OK ? err_text(a->asked_err) : "it does not respond",
+		  "Registration is retried. See the log of moldau-quorum, and check whether its disk is full.");
 }
 
 void agent_load_table_marks(struct agent *a)

@@ -101,11 +101,11 @@ bool agent_check_position(struct agent *a, const struct q_node *eras_node, int64
 	atomic_store(bell_word(a->env->bells, BELL_LOST_EPOCH), (uint64_t)r->position.leader_epoch + 1);
 	if (r->table_used || r->connections > 1) {	/* roles and cache may be those of the lost metadata */
 		a->failed = true;
-		a->env->reset(a->env, "the quorum went back");
+		a->env->reset(a->env, "the quorum has an older state than before");
 		return false;
 	}
 	agent_log(a, LOG_ERROR, "the quorum has an older state than before: it was recreated, or restored from a copy",
-		  NULL, "Leaders are elected by what the replicas hold, once all brokers run. Replicas of topics that "
+		  NULL, "Once all brokers are running, leaders are elected by comparing the replicas' logs. Replicas of topics that "
 			"the quorum lacks are kept in directories with the suffix -stray.");
 	return true;
 }
@@ -169,8 +169,7 @@ static void explain_waiting(struct agent *a)
 					"broker does not join it",
 			  a->env->log_dir,
 			  "If one of the two is a copy, correct quorum.bootstrap. If the quorum was restored from a "
-			  "backup, start this broker with an empty directory; or run --force-new-quorum, which lets "
-			  "this directory's records and deletions count.");
+			  "backup, start this broker with an empty directory; or rebuild the quorum with --force-new-quorum to keep this directory's records and deletions.");
 	}
 }
 

@@ -395,7 +395,7 @@ static void report_failed_append(struct fetcher *f, struct replica *r, const str
 	if (r->warned || r->backoff_us < f->backoff_max_us || err == E_FENCED || err == E_NOENT)
 		return;
 	r->warned = true;
-	replica_log(f, r, 3, "records of the leader cannot be stored", " offset=", v->end, err_text(err));
+	replica_log(f, r, 3, "the leader's records cannot be stored", " offset=", v->end, err_text(err));
 }
 
 static void apply_records(struct fetcher *f, struct replica *r, const struct part_view *v,

@@ -54,7 +54,7 @@ static void on_removed(struct task *task, struct storage *st)
 	else if (r->err == E_AGAIN)
 		st->reaper.is_sweep_due = true;
 	else if (r->err != OK)
-		st->env->log(st->env, LOG_ERROR, "what is left of deleted replicas could not be removed",
+		st->env->log(st->env, LOG_ERROR, "leftover files of deleted replicas could not be removed",
 			     err_text(r->err), NULL);
 	if (r->is_of_pass) {
 		if (r->slot != PART_SLOT_NONE && r->err != E_AGAIN)

@@ -329,7 +329,7 @@ int storage_start(struct role_env *env)
 		if (part_slot_state(env->table, i) == PART_ONLINE) {
 			err = part_slot_check(st->housekeeper.table, i);
 			if (err != OK)
-				storage_say(st, i, "a record of the partition table is recovered from its files", err,
+				storage_say(st, i, "a replica's entry in the partition table is rebuilt from its log files", err,
 					    NULL);
 		}
 	image_refresh(st);

@@ -114,7 +114,7 @@ void worker_image(struct worker *w)
 	if (err != OK) {
 		w->im_unread = gen;
 		if (err != E_AGAIN)
-			env->log(env, 3, "the cluster image could not be read", err_text(err), NULL);
+			env->log(env, 3, "the published metadata could not be read", err_text(err), NULL);
 		return;
 	}
 	w->im_gen = gen;

@@ -327,7 +327,7 @@ static void begin_restore(struct control *x, const struct restore_backup_request
 	/* Two commands ran at once. The topics of the first would get the offsets of the second. */
 	if (now->is_pinned && state.is_pinned &&
 	    (state.snapshot_sequence != now->snapshot_sequence || state.snapshot_random != now->snapshot_random)) {
-		refuse(ret, KAFKA_POLICY_VIOLATION, STR("Another run has begun to restore a different restore point."));
+		refuse(ret, KAFKA_POLICY_VIOLATION, STR("A restore from a different restore point has already begun."));
 		return;
 	}
 	if (now->is_pinned) {
@@ -756,7 +756,7 @@ void control_restore_backup(struct control *x, const struct restore_backup_reque
 	} else if (q->step != RESTORE_FINISH) {
 		refuse(ret, KAFKA_INVALID_REQUEST, STR("This broker does not know that step of a restore."));
 	} else if (!x->m->backups) {
-		refuse(ret, KAFKA_REQUEST_TIMED_OUT, STR("This broker has not heard of the restore yet."));
+		refuse(ret, KAFKA_REQUEST_TIMED_OUT, STR("This broker has not received the metadata of the restore yet."));
 	} else if (state.is_restoring || (q->has_users && !state.has_users)) {
 		state.is_restoring = false;
 		state.has_users = q->has_users;

@@ -49,7 +49,7 @@ static const struct conf_def choices[CHOICES] = {
 			  "headers." },
 	[DELAY] = { .name = GROUP_CONFIG_DELAY, .def = "0", .valid = "", .type = CONF_LONG,
 		    .doc = "How long a record may wait for the group before moldau health warns. "
-			   "0: the default rules apply. -1: any time." },
+			   "0: the default rules apply. -1: no limit." },
 };
 
 int16_t control_group_key(struct control *x, struct str group, struct str *ret_key, struct str *ret_msg)

@@ -204,7 +204,7 @@ static int16_t plan_take_back(struct control *x, const struct start_restore_requ
 		op->original_id = find_deleted_topic(x, q->name);
 		if (uuid_is_zero(&op->original_id))
 			return refuse(ret_message, KAFKA_TOPIC_ALREADY_EXISTS,
-				      STR("The topic exists. Give a time to roll it back to, or another name."));
+				      STR("The topic exists. Give a time to roll it back to, or restore it under another name."));
 	}
 	struct str obstacle = find_obstacle_to_take_back(x, present);
 
@@ -326,7 +326,7 @@ static int16_t replace_operation(struct control *x, const struct start_restore_r
 
 	if (running->name.len > 0 && has_released_topic(x, running))
 		return refuse(ret_message, KAFKA_REASSIGNMENT_IN_PROGRESS,
-			      STR("Another restore has brought the topic back, and has not ended yet."));
+			      STR("Another restore has already restored the topic, but has not finished yet."));
 	if (!q->replaces_running)
 		return refuse(ret_message, KAFKA_REASSIGNMENT_IN_PROGRESS,
 			      control_text(x, "Another restore is running, with ", option, "."));
@@ -334,7 +334,7 @@ static int16_t replace_operation(struct control *x, const struct start_restore_r
 		return discard_unfinished_topic(x, running, ret_message);
 	/* Only who may delete the topic decides what takes its place. */
 	if (!str_eq(q->taken_back, q->name))
-		return refuse(ret_message, KAFKA_TOPIC_ALREADY_EXISTS, STR("The running restore rolls a topic back."));
+		return refuse(ret_message, KAFKA_TOPIC_ALREADY_EXISTS, STR("The running restore is a rollback."));
 	op->former_id = running->former_id;
 	op->has_changed = true;
 	int16_t code = choose_kept_name(x, q->kept_name, op, ret_message);
@@ -560,7 +560,7 @@ static int16_t check_step(struct control *x, const struct meta_operation *node, 
 {
 	if (!node || node->version < q->operation_version)
 		return refuse(ret_message, KAFKA_REQUEST_TIMED_OUT,
-			      STR("This broker has not heard of the restore yet."));
+			      STR("This broker has not received the metadata of the restore yet."));
 
 	/*
 	 * A runner that was replaced or cancelled could otherwise still create, delete or release a topic (BACKUP-14).
@@ -570,7 +570,7 @@ static int16_t check_step(struct control *x, const struct meta_operation *node, 
 	if (uuid_is_zero(&node->op.new_id) || has_id(meta_topic(x->m, q->name), &node->op.new_id))
 		return KAFKA_NONE;
 	/* To create it again would undo what somebody has done on purpose. */
-	return refuse(ret_message, KAFKA_RESOURCE_NOT_FOUND, STR("It was deleted while it was being restored."));
+	return refuse(ret_message, KAFKA_RESOURCE_NOT_FOUND, STR("The topic was deleted while it was being restored."));
 }
 
 /* A command with the store's settings would release a topic that an operation has not compared yet. */

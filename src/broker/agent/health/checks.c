@@ -213,7 +213,7 @@ static void check_retention(struct checker *c)
 		char detail[PROBLEM_DETAIL_BYTES];
 
 		if (setting == FILE_RETENTION_POLICY)
-			snprintf(detail, sizeof detail, "broker %d has another %s", (int)longer.broker, name);
+			snprintf(detail, sizeof detail, "broker %d has a different %s", (int)longer.broker, name);
 		else
 			snprintf(detail, sizeof detail, "broker %d has %s=%lld", (int)longer.broker, name,
 				 (long long)longer.value);

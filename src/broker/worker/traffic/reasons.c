@@ -108,7 +108,7 @@ static const char *advise_on_acl(enum acl_operation operation, enum acl_resource
 		return "No ACL allows it. If the client does not create its topics itself, create the topic "
 		       "or correct its name.";
 	if (operation == ACL_IDEMPOTENT_WRITE)
-		return "It may write to no topic. Grant it Write on its topic, which is enough.";
+		return "It is not allowed to write to any topic. Grant it Write on its topic, which is enough.";
 	return "No ACL allows it.";
 }
 
@@ -246,8 +246,7 @@ void reasons_note_tls(const struct conn *c, const char *why)
 	 * distrust the CA. */
 	r.may_be_harmless = strstr(why, "closed the connection") != NULL;
 	SET(r.message, "Its TLS handshake on listener %s failed: %s.", listener_name(c), why);
-	SET(r.advice, "The client needs security.protocol=%s, must trust the cluster's CA, and must use a host name "
-		      "that the broker's certificate has. Its own certificate, if any, must be from a trusted CA.",
+	SET(r.advice, "The client needs security.protocol=%s, must trust the cluster's CA, and must use a host name that the broker's certificate lists. Its own certificate, if any, must be from a trusted CA.",
 	    listener_protocol(c));
 	struct ledger_refusal *kept = note(c->w, &r);
 
@@ -261,7 +260,7 @@ void reasons_note_frame_length(const struct conn *c, uint32_t length)
 
 	if (c->session.phase == SESSION_EXCHANGE) {
 		begin(&r, "login", c, STR(""));
-		SET(r.message, "A message of its login was too large for listener %s.", listener_name(c));
+		SET(r.message, "One of its SASL messages was too large for listener %s.", listener_name(c));
 		SET(r.advice, "The last message was %u bytes. Use a smaller token, or raise "
 			      "sasl.server.max.receive.size.",
 		    length);
@@ -309,7 +308,7 @@ void reasons_note_malformed(const struct req *q)
 		return;
 	begin(&r, "protocol", q->conn, q->client_id);
 	SET(r.message, "Its %s request of version %d was malformed or too large.", q->api->name, q->version);
-	SET(r.advice, "Its connection was closed. Upgrade the client, or let it ask for less at once.");
+	SET(r.advice, "Its connection was closed. Upgrade the client, or make it send smaller requests.");
 	warnings_note_request(q, note(q->w, &r), "its requests are malformed");
 }
 
@@ -391,7 +390,7 @@ static const char *advise_on_error(int16_t code)
 		break;
 	}
 	if (kafka_error_retriable(code))
-		return "Clients try again after this error. If it goes on, see `moldau health`.";
+		return "Clients try again after this error. If it persists, see `moldau health`.";
 	return "The client's log may have the details.";
 }
 
