@@ -182,7 +182,7 @@ static int check_own_columns(struct channel *ch, const json_t *fields)
 	for (enum own_column column = 0; column < count_own_columns(ch); column++)
 		if (!has_own_type(ch, column, find_field(fields, own_names[column])))
 			return status_refuse(ch, CONCERN_DESTINATION, CHANNEL_DESTINATION_UNUSABLE,
-					     "the column %s has another type than the channel writes",
+					     "the column %s is not of the type that the channel writes",
 					     own_names[column]);
 	return OK;
 }

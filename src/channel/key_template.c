@@ -70,7 +70,7 @@ static const char *check_variables(const char *template)
 			return "the variables of a key template are !{channel-id}, !{topic-name}, !{partition-id}, "
 			       "!{kafka-offset}, !{sequence-number}, !{yyyy}, !{YY}, !{MM}, !{dd}, !{HH} and !{mm}";
 		if (!is_literal(rest.p[0]))
-			return "besides its variables, a key template may have only letters, digits and /_-.+=";
+			return "besides its variables, a key template may contain only letters, digits and /_-.+=";
 		if (rest.p[0] == '/')
 			counters = 0;
 		rest = (struct str){ rest.p + 1, rest.len - 1 };
@@ -87,10 +87,10 @@ const char *key_template_check(const char *prefix, const char *template)
 	if (!template)
 		template = KEY_TEMPLATE_DEFAULT;
 	if (strlen(prefix) + strlen(template) > KEY_TEMPLATE_BYTES_MAX)
-		return "the prefix and the key template may have 1,024 characters together";
+		return "the prefix and the key template must total at most 1,024 characters";
 	for (const char *c = prefix; *c; c++)
 		if (!is_literal(*c))
-			return "a prefix may have only letters, digits and /_-.+=";
+			return "a prefix may contain only letters, digits and /_-.+=";
 	/* The channel would take such objects for its own unpublished ones. */
 	if (strncmp(template, "_moldau/", strlen("_moldau/")) == 0)
 		return "a key template must not begin with _moldau/, where the channel keeps its progress";

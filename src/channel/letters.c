@@ -142,7 +142,7 @@ int letters_add_restart(struct channel *ch, int32_t partition, int64_t old_offse
 	begin_letter(ch, &line, "restart", partition);
 	put_number(&line, "old_offset", old_offset);
 	put_number(&line, "offset", new_offset);
-	return end_letter(ch, &line, "an operator has resumed the channel after its topic was replaced or cut back");
+	return end_letter(ch, &line, "an operator has resumed the channel after its topic was replaced or truncated");
 }
 
 int letters_add_receipt(struct channel *ch, const struct letter *letter)

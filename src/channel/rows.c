@@ -211,7 +211,7 @@ static bool convert_record(struct channel *ch, const struct record_place *place,
 	else if (!put_row(ch, place->partition, record, decoded, why))
 		return false;
 	if (ch->rows.row.bad) {
-		(void)snprintf(why, CHANNEL_WHY_BYTES, "the row would have more than %u MiB", ROW_BYTES_MAX >> 20);
+		(void)snprintf(why, CHANNEL_WHY_BYTES, "the row would exceed %u MiB", ROW_BYTES_MAX >> 20);
 		return false;
 	}
 	ret_key->partition = -1;

@@ -90,7 +90,7 @@ static const char *get_name(struct reader *r, const char *name, const char *fall
 	const char *text = get_text(r, name, fallback);
 
 	if (!channel_is_name(text))
-		refuse(r, name, "it needs 1 to 256 letters, digits, hyphens and underscores");
+		refuse(r, name, "it must be 1 to 256 letters, digits, hyphens and underscores");
 	return text;
 }
 
@@ -204,7 +204,7 @@ static const char *get_redelivery_token(struct reader *r)
 	const char *token = get_text(r, "redeliver.token", NULL);
 
 	if (token && (!channel_is_name(token) || strlen(token) >= PROGRESS_TOKEN_BYTES))
-		refuse(r, "redeliver.token", "it needs 1 to 64 letters, digits, hyphens and underscores");
+		refuse(r, "redeliver.token", "it must be 1 to 64 letters, digits, hyphens and underscores");
 	return token;
 }
 

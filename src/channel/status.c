@@ -29,7 +29,7 @@ static const struct {
 	[CHANNEL_REGISTRY_UNAVAILABLE] = { "registry_unavailable",
 					   "Check the schema registry. The records wait, and are not dead-lettered." },
 	[CHANNEL_ACCESS_DENIED] = { "access_denied", "Correct the channel's credentials, or grant it this access." },
-	[CHANNEL_START_DELAYED] = { "start_delayed", "The channel starts automatically when this step is done." },
+	[CHANNEL_START_DELAYED] = { "start_delayed", "The channel starts automatically when this is resolved." },
 	[CHANNEL_SNAPSHOTS_DETACHED] = { "snapshots_detached",
 		"Before any other maintenance, run Spark's expire_snapshots on the table, or give it a tag. The "
 		"manual's "

@@ -440,7 +440,7 @@ static bool add_manifest(struct builder *b, const struct manifest_file *source, 
 	}
 	/* A file that was truncated after a block looks whole, and merging it would drop rows from the table. */
 	if (files != (int64_t)source->added_files + source->existing_files)
-		avro_fail(&reader, "it has not as many files as the manifest list says");
+		avro_fail(&reader, "its file count differs from the manifest list");
 	return close_manifest(&reader, why);
 }
 

@@ -120,7 +120,7 @@ static bool start_process(struct converter *converter, char *why)
 	if (outcome == DONE)
 		return true;
 	if (outcome != REFUSED)
-		(void)snprintf(why, SCHEMA_WHY_BYTES, PROGRAM " fails at its start");
+		(void)snprintf(why, SCHEMA_WHY_BYTES, PROGRAM " failed during startup");
 	stop_process(converter);
 	return false;
 }

@@ -207,8 +207,8 @@ static int wait_while(const struct channels_command *cmd, bool (*holds)(const js
 		*ret = NULL;
 		if (time(NULL) > deadline) {
 			cli_error("timed out waiting for the channel, which keeps trying",
-				  progress.line[0] ? progress.line : state,
-				  "Follow its progress with `moldau channels describe NAME`.");
+				  progress.line[0] ? progress.line : state, NULL);
+			suggest_line(stderr, "  Follow its progress with `moldau channels describe %s`.", cmd->name);
 			return CLI_FAILED;
 		}
 		poll(NULL, 0, POLL_INTERVAL_MS);
@@ -288,8 +288,10 @@ static int create_and_follow(const struct channels_command *cmd, json_t *request
 			      &response);
 
 	if (status == CLI_OK && !response) {
-		cli_error("there is no such topic", cli_value(cmd->cli, "topic", ""),
-			  "Create it with `moldau topics create NAME`, or check --cluster.");
+		const char *topic = cli_value(cmd->cli, "topic", "");
+
+		cli_error("there is no such topic", topic, NULL);
+		suggest_line(stderr, "  Create it with `moldau topics create %s`, or check --cluster.", topic);
 		return CLI_FAILED;
 	}
 	struct channels_command created = *cmd;
@@ -311,9 +313,10 @@ static int ensure_channel(const struct channels_command *cmd, json_t *request, c
 		return status == CLI_OK ? create_and_follow(cmd, request) : status;
 	}
 	if (!channels_matches_request(existing, request)) {
-		cli_error("a channel of this name exists with other settings", cmd->name,
-			  "Choose another name, or use `moldau channels update NAME` or `moldau channels delete "
-			  "NAME`.");
+		cli_error("a channel of this name exists with other settings", cmd->name, NULL);
+		suggest_line(stderr,
+			     "  Choose another name, or use `moldau channels update %s` or `moldau channels delete %s`.",
+			     cmd->name, cmd->name);
 		return CLI_FAILED;
 	}
 	printable_line(stderr, "the channel %s exists already", cmd->name);
@@ -430,7 +433,8 @@ static int resume_as_planned(const struct channels_command *cmd, json_t *request
 	else if ((status = change_channel(cmd, "PUT", "/resume", json_incref(request))) == CLI_OK)
 		status = follow_change(cmd, "UPDATING");
 	if (status != CLI_OK && plan && json_object_size(request) > 0)
-		fputs("A position must exist in the topic, and needs --allow-duplicates to repeat records.\n", stderr);
+		fputs("--offsets or --from must be within the topic, and needs --allow-duplicates to repeat records.\n",
+		      stderr);
 	if (status != CLI_OK)
 		channels_print_choices(plan);
 	else if (record_int(plan, "unknown") > 0)
@@ -477,7 +481,7 @@ static int report_redelivery(const struct channels_command *cmd, json_t *channel
 	if (cli_json(cmd->cli))
 		show_channel(cmd, channel);
 	else
-		printf("%lld of %lld dead letters are rows now, and %lld are not\n", redelivered, letters,
+		printf("dead letters: %lld of %lld redelivered, %lld remaining\n", redelivered, letters,
 		       letters - redelivered);
 	if (!refusal[0])
 		return CLI_OK;
@@ -611,11 +615,11 @@ int channels_list_for(const struct cli *c, json_t **ret)
 static const struct cli_verb verbs[] = {
 	{ "create", 1, 1, "NAME", "create a channel" },
 	{ "list", 0, 0, "", "list channels" },
-	{ "describe", 1, 1, "NAME", "show a channel's settings, progress and problems" },
+	{ "describe", 1, 1, "NAME", "show a channel's destination, progress and problems" },
 	{ "update", 1, 1, "NAME", "change a channel's freshness or credentials" },
 	{ "suspend", 1, 1, "NAME", "pause delivery" },
 	{ "resume", 1, 1, "NAME", "continue delivery" },
-	{ "redeliver", 1, 1, "NAME", "deliver the channel's dead-letter records again" },
+	{ "redeliver", 1, 1, "NAME", "retry dead-letter records, and deliver those that can now be converted" },
 	{ "delete", 1, 1, "NAME", "delete a channel; the delivered data stays" },
 };
 

@@ -125,8 +125,10 @@ static void add_key(const struct cli *c, const struct aws_settings *aws, const c
 				       "--s3-profile or --s3-access-key chooses another",
 			       aws->access_key, cli_has(c, "iceberg") ? ", or the catalog's if it refuses that" : "");
 	if (aws->session_token[0])
-		suggest_line(stderr, "note: the bucket's key is temporary; replace it with "
-				     "`moldau channels update NAME` before it expires");
+		suggest_line(stderr,
+			     "note: the bucket's key is temporary; before it expires, replace it with "
+			     "`moldau channels update %s --s3-profile PROFILE`",
+			     c->args[1]);
 }
 
 /* NULL if no endpoint is known. current: what the channel has, or NULL for a new one. */

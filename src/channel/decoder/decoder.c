@@ -182,10 +182,10 @@ static void explain_missing_schema(struct schema_id id, char *why)
 	if (schema_id_is_zero(id))
 		(void)snprintf(why, CHANNEL_WHY_BYTES, "it has no schema id, either before its data or in a header");
 	else if (id.number != 0)
-		(void)snprintf(why, CHANNEL_WHY_BYTES, "the registry has no schema %d, or not its references",
+		(void)snprintf(why, CHANNEL_WHY_BYTES, "the registry lacks schema %d, or one of its references",
 			       id.number);
 	else
-		(void)snprintf(why, CHANNEL_WHY_BYTES, "the registry has no schema %s, or not its references", guid);
+		(void)snprintf(why, CHANNEL_WHY_BYTES, "the registry lacks schema %s, or one of its references", guid);
 }
 
 /* OK: the value has a row or a reason; E_CONFLICT. */

@@ -257,7 +257,7 @@ static void warn_of_holes(struct channel *ch)
 		status_clear(ch, CONCERN_HOLES);
 	else
 		(void)status_refuse(ch, CONCERN_HOLES, CHANNEL_SNAPSHOTS_DETACHED,
-				    "the table's history has a hole, with %zu snapshots behind it. An expiry by "
+				    "the table's history has a gap that detaches %zu snapshots. Snapshot expiry by "
 				    "Trino, or by Iceberg before 1.10, may delete rows",
 				    n);
 }
@@ -270,7 +270,7 @@ static void warn_of_size(struct channel *ch, size_t bytes)
 		status_clear(ch, CONCERN_METADATA);
 	else
 		(void)status_refuse(ch, CONCERN_METADATA, CHANNEL_METADATA_LARGE,
-				    "the table's metadata has %zu MiB, with %zu snapshots", bytes >> 20,
+				    "the table's metadata is %zu MiB, with %zu snapshots", bytes >> 20,
 				    json_array_size(json_object_get(metadata, "snapshots")));
 }
 

@@ -365,7 +365,7 @@ static int list_objects(struct buckets *buckets, const char *prefix, size_t limi
 		if (!continuation[0])
 			break;
 		if (page > LIST_PAGES_MAX + json_array_size(listing.urls) / LIST_PAGE_KEYS)
-			err = remote_fail(why, E_IO, "cannot list %.200s: the listing has no end", prefix);
+			err = remote_fail(why, E_IO, "cannot list %.200s: the listing does not end", prefix);
 	}
 	if (err == OK)
 		json_array_extend(ret_urls, listing.urls);

@@ -238,7 +238,8 @@ static const char *name_basis(const struct plan *plan)
 	for (size_t i = 0; i < plan->n; i++)
 		is_decided &= plan->ranges[i].low.next >= plan->ranges[i].high.next;
 	if (!is_decided && plan->revives_records)
-		return "The restore has brought back records whose rows may have been deleted after an earlier one.";
+		return "The restore has brought back records whose rows may have been deleted after an earlier "
+		       "restore.";
 	if (!is_decided)
 		return "The topic contains records from before it changed, and it is unknown where they end.";
 	if (plan->ranges[0].restored_end >= 0)

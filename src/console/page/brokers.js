@@ -24,7 +24,7 @@ import {
 } from './ui.js';
 
 const SOURCE_DEFAULT = 5;
-const SOURCES = { 2: 'This broker, at run time', 3: 'All brokers, at run time', 4: 'At the start' };
+const SOURCES = { 2: 'This broker, at run time', 3: 'All brokers, at run time', 4: 'At startup' };
 
 export const brokerHref = (cluster, id) => url`/clusters/${cluster}/brokers/${id}`;
 

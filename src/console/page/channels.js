@@ -39,7 +39,7 @@ const planView = ({ basis, present, unknown, added, undone }) =>
   );
 
 const choicesView = (values) => [
-  checkbox(values, 'allowDuplicates', 'Allow duplicates', 'Delivers records of unknown delivery, and skips none.'),
+  checkbox(values, 'allowDuplicates', 'Allow duplicates', 'Also sends records that may be delivered already.'),
   checkbox(values, 'allowGaps', 'Allow gaps', 'Skips those records, and duplicates none.'),
 ];
 

@@ -190,12 +190,12 @@ export const findingsView = (cluster, health, currentGroup) =>
 const REBALANCE_COLUMNS = [
   { title: 'When', cell: (entry) => relativeTime(entry.time_ms) },
   { title: 'Why', cell: (entry) => m('bdi', { title: entry.member_id }, entry.message), wide: true },
-  { title: 'Took', cell: (entry) => (entry.duration_ms < 0 ? 'not over' : duration(entry.duration_ms)), numeric: true },
+  { title: 'Took', cell: (entry) => (entry.duration_ms < 0 ? 'ongoing' : duration(entry.duration_ms)), numeric: true },
 ];
 
 export function rebalancesCard(health) {
   const note = (text) => card('Rebalances', m('.card-body.muted', text));
-  if (!health) return note('Not known: the coordinator does not report them.');
+  if (!health) return note('The coordinator does not report rebalances.');
   const period = `in the ${duration(health.watchedMs)} since this broker became the coordinator`;
   if (health.rebalances.length === 0) return note(`None ${period}.`);
   return card('Rebalances', table(REBALANCE_COLUMNS, health.rebalances), m('span.muted', `The latest ${period}`));

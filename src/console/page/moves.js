@@ -43,7 +43,7 @@ export function openMoveDialog(cluster, p, target) {
       field(
         'Brokers',
         input(values, 'brokers', { required: true, pattern: ' *\\d+( *, *\\d+)* *', disabled: values.cancels }),
-        `Keep the count; the first is the leader. Running: ${running()}.`,
+        `Give one broker per replica, the preferred leader first. Running brokers: ${running()}.`,
       ),
       target && checkbox(values, 'cancels', 'Cancel the move that is under way'),
       m('p.hint', 'Clients keep working. If rebalancing is on, exclude the topic there to keep this placement.'),

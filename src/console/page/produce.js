@@ -85,7 +85,7 @@ export function openProduceDialog(cluster, topic, partitions, onProduced) {
     const reason = error
       ? `The schema registry cannot be read: ${error.message.replace(/\.?$/, '.')}`
       : 'Asking for its schemas…';
-    return `It is not known whether this topic has a schema. ${reason} To write anyway, choose what the data is.`;
+    return `It is not known whether this topic has a schema. ${reason} To write anyway, choose the data's encoding.`;
   };
   const chooser = (name, more) =>
     select(

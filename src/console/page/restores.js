@@ -85,7 +85,7 @@ function planView(report) {
   return [
     facts([
       ['Restore point', [seconds(report.time_ms), m('span.muted', ` · ${utc(report.time_ms)}`)]],
-      ['Records', `${count(topic.offsets, 'record')} in ${count(topic.partitions, 'partition')}, ${size}`],
+      ['Records', `up to ${count(topic.offsets, 'record')} in ${count(topic.partitions, 'partition')}, ${size}`],
       topic.deleted_ms > 0 && ['Source', `the topic that was deleted at ${seconds(topic.deleted_ms)}`],
     ]),
     report.faults.length > 0 && notice('bad', report.faults[0].message),
@@ -107,7 +107,7 @@ function rollbackQuery(cluster, topic, atMs) {
 }
 
 const rollbackView = (topic, report) => [
-  notice('busy', `Every client of ${topic} has to be restarted. Stop them now, and start them when it is done.`),
+  notice('busy', `Every client of ${topic} has to be restarted. Stop them now, and start them after the rollback.`),
   report.clients.length > 0 && table(CLIENT_COLUMNS, report.clients),
   (report.has_more_clients || !report.lists_clients) && m('p.muted', 'The brokers could not list all clients.'),
   differencesView(report),
@@ -187,7 +187,7 @@ function outcomeView(cluster, { name, kept_name, ended_ms }) {
   if (!report) return '';
   const offsets = report.topics.find(({ is_selected }) => is_selected)?.offsets;
   return [
-    `As of ${seconds(report.time_ms)}, with ${count(offsets, 'record')}.`,
+    `As of ${seconds(report.time_ms)}, with up to ${count(offsets, 'record')}.`,
     kept_name && [' The previous records are in ', link(url`/clusters/${cluster}/topics/${kept_name}`, kept_name), '.'],
     report.clients.map(({ client_id, address }) => m('.subtitle', `Restart the client ${client_id} at ${address}.`)),
     report.differences.length > 0 && m('details', m('summary.subtitle', 'What has changed'), differencesView(report)),
@@ -312,7 +312,7 @@ function pointsView(cluster, topic, { points, total }) {
   const plan = planQuery(cluster, topic, atMs);
   return m(
     '.card-body.stack',
-    m('p.muted', `The backup has ${count(total, 'restore point')} of this topic. Choose a time.`),
+    m('p.muted', `The backup contains ${count(total, 'restore point')} of this topic. Choose a time.`),
     timeLine(points, choice),
     m('.columns', timeField('Point in time', choice, 'typed', { onchange: type })),
     loaded(plan, (report) => [planView(report), differencesView(report)]),

@@ -94,7 +94,7 @@ const formatReference = ({ name, subject, version }) => `${name}=${subject}:${ve
 
 function parseReference(line) {
   const [, name, subject, version] = line.trim().match(/^([^=]+)=(.+):(\d+)$/) ?? [];
-  if (!name) throw new Error(`A reference is NAME=SUBJECT:VERSION, and "${line}" is not.`);
+  if (!name) throw new Error(`The reference "${line}" must be NAME=SUBJECT:VERSION.`);
   return { name, subject, version: Number(version) };
 }
 
@@ -216,7 +216,7 @@ function schemaContent(cluster, { schema, versions, previous, uses = [] }) {
   return [
     tiles([
       ['Format', TYPES[schema.type] ?? schema.type, ''],
-      ['Schema id', schema.id ?? NONE, 'by which its records name it'],
+      ['Schema id', schema.id ?? NONE, 'records refer to the schema by this id'],
       ['Version', schema.version ?? uses[0]?.version ?? NONE, versions ? `of ${versions.length}` : uses[0]?.subject],
     ]),
     previous &&

@@ -59,7 +59,7 @@ export function openCountDialog(cluster) {
   const explain = (change) =>
     change >= 0
       ? 'Partitions then move to the new brokers, unless rebalancing is paused.'
-      : `The last ${count(-change, 'broker')} hand over their partitions and are removed.`;
+      : `Partitions move off the last ${count(-change, 'broker')} before the removal.`;
   openUpdateDialog(cluster, {
     title: 'Change the number of brokers',
     reopen: openCountDialog,
@@ -68,7 +68,7 @@ export function openCountDialog(cluster) {
       field(
         'Brokers',
         numberInput(values, 'brokers', { min: zones, max: BROKERS_MAX, step: zones }),
-        `It has ${count(now, 'broker')} now, in ${count(zones, 'zone')}. Each zone gets equally many.`,
+        `It has ${count(now, 'broker')} now, in ${count(zones, 'zone')}. Each zone gets the same number.`,
       ),
       m('p.muted', explain(Number(values.brokers) - now), ' Clients keep their bootstrap servers.'),
     ],
@@ -316,7 +316,7 @@ export const openRebalancingDialog = (cluster, isOn) =>
         'p',
         isOn
           ? 'Replicas are spread evenly now. Later, leaders move with the load, and replicas with the daily load.'
-          : 'Copies that are under way are cancelled, and new brokers get no existing partitions.',
+          : 'Replica moves in progress are cancelled, and new brokers get no existing partitions.',
       ),
     input: () => ({ rebalancing: { status: isOn ? 'ACTIVE' : 'PAUSED' } }),
   });

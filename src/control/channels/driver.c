@@ -89,7 +89,7 @@ static int prepare_launcher(struct managed_channel *channel)
 	/* The brokers would count its first logins as failed ones. */
 	if (cluster && channels_is_in_state(channel, "CREATING") && !channel->is_prepared &&
 	    !credentials_are_current(cluster)) {
-		snprintf(why, CONTROL_WHY_BYTES, "waiting for the cluster's quorum to take the channel's key");
+		snprintf(why, CONTROL_WHY_BYTES, "waiting for the cluster's quorum to store the channel's key");
 		return E_AGAIN;
 	}
 	int err = channel_subject_resolve(channel, why);

@@ -59,6 +59,15 @@ static bool find_process_problem(const struct managed_channel *channel, struct c
 	return describe_process(channel, "PROCESS_FAILING", what, ret);
 }
 
+static bool describe_suspension(const struct managed_channel *channel, struct channel_problem *ret)
+{
+	char hint[sizeof ret->hint];
+
+	snprintf(hint, sizeof hint, "Run `moldau channels resume %.256s` before retention removes undelivered records.",
+		 channel->name);
+	return describe(ret, "SUSPENDED_BY_OPERATOR", "an operator has suspended it", hint);
+}
+
 bool channels_find_problem(const struct managed_channel *channel, struct channel_problem *ret)
 {
 	const json_t *reported = json_array_get(record_get(channel->status, "problems"), 0);
@@ -73,8 +82,7 @@ bool channels_find_problem(const struct managed_channel *channel, struct channel
 		return false;
 	/* Retention goes on, so a channel that is forgotten in this state would miss records. */
 	if (channels_is_suspended_by_operator(channel))
-		return describe(ret, "SUSPENDED_BY_OPERATOR", "an operator has suspended it",
-				"Run `moldau channels resume` before retention removes undelivered records.");
+		return describe_suspension(channel, ret);
 	if (find_process_problem(channel, ret))
 		return true;
 	if (!reported)

@@ -172,7 +172,7 @@ const struct format *format_find(struct conversion *c, const json_t *definition)
 	for (size_t i = 0; type && i < sizeof formats / sizeof formats[0]; i++)
 		if (strcmp(formats[i]->name, type) == 0)
 			return formats[i];
-	format_fail(c, "its type %.50s is none of AVRO, PROTOBUF and JSON", type ? type : "");
+	format_fail(c, "its type %.50s is not AVRO, PROTOBUF or JSON", type ? type : "");
 	return NULL;
 }
 

@@ -233,7 +233,7 @@ std::unique_ptr<pb::Message> parse_message(parsed_proto *parsed, const pb::Descr
 
 	if (message->ParseFromCodedStream(&input) && input.ConsumedEntireMessage())
 		return message;
-	format_fail(c, "it is no valid %.200s", std::string(type->full_name()).c_str());
+	format_fail(c, "it is not a valid %.200s", std::string(type->full_name()).c_str());
 	return nullptr;
 }
 

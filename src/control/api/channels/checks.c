@@ -162,11 +162,11 @@ static bool check_table(struct call *call)
 
 	if (!is_namespace(record_text(table, "destinationDatabaseName")))
 		return call_fail(call, API_BAD_REQUEST, "destinationDatabaseName",
-				 "destinationDatabaseName may have letters, digits, '_' and '-', "
+				 "destinationDatabaseName may contain only letters, digits, '_' and '-', "
 				 "and dots between its levels.");
 	if (!consists_of(record_text(table, "destinationTableName"), NAME_CHARS))
 		return call_fail(call, API_BAD_REQUEST, "destinationTableName",
-				 "destinationTableName may have letters, digits, '_' and '-'.");
+				 "destinationTableName may contain only letters, digits, '_' and '-'.");
 	if (channel_request_json_format(request))
 		return call_fail(call, API_BAD_REQUEST, "format", "moldau.format is only for an S3 channel.");
 	if (has_own_partitions && record_get(table, "partitionSpec"))
@@ -274,7 +274,7 @@ bool channel_check_request(struct call *call)
 
 	if (!consists_of(record_text(request, "channelName"), NAME_CHARS))
 		return call_fail(call, API_BAD_REQUEST, "channelName",
-				 "channelName may have letters, digits, '_' and '-'.");
+				 "channelName may contain only letters, digits, '_' and '-'.");
 	if (!s3 == !channel_request_get_iceberg(request))
 		return call_fail(call, API_BAD_REQUEST, "s3DestinationConfiguration",
 				 "Give either s3DestinationConfiguration or icebergDestinationConfiguration.");

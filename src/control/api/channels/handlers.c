@@ -346,7 +346,7 @@ void handle_update_channel(struct call *call)
 	size_t known = (size_t) !!update + (size_t) !!extension;
 
 	if (json_object_size(call->input) != known || (!update && json_object_size(extension) == 0)) {
-		call_fail(call, API_BAD_REQUEST, member, "This channel is updated with %s.", member);
+		call_fail(call, API_BAD_REQUEST, member, "To update this channel, send %s.", member);
 		return;
 	}
 	if (channels_has_ended(channel)) {
@@ -432,7 +432,7 @@ void handle_resume_channel(struct call *call)
 	const char *offsets = record_text(call->input, "offsets");
 
 	if (offsets[0] && (from || from_ms || !channel_parse_offsets(str_of(offsets), NULL, 0))) {
-		call_fail(call, API_BAD_REQUEST, "offsets", "Give offsets such as 0:120,1:97, and no other position.");
+		call_fail(call, API_BAD_REQUEST, "offsets", "Give offsets such as 0:120,1:97, without from or fromMs.");
 	} else if (from && from_ms) {
 		call_fail(call, API_BAD_REQUEST, "fromMs", "Give either from or fromMs.");
 	} else if (!channels_is_in_state(channel, "SUSPENDED")) {
@@ -449,7 +449,7 @@ void handle_resume_channel(struct call *call)
 	} else if (is_undecided(channel->status, call->input)) {
 		call_fail(call, API_BAD_REQUEST, "from",
 			  "The channel cannot tell whether its destination already contains %lld records. Allow "
-			  "duplicates, allow gaps, or give the position at which the new records begin.",
+			  "duplicates, allow gaps, or give the offsets or the time at which the new records begin.",
 			  (long long)record_int(channel->status, "resume_plan.unknown"));
 	} else {
 		store_answer(call, channel, token);
