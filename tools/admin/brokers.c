@@ -265,7 +265,7 @@ static int accept_loss(struct command *x)
 	else if (n == 0 && loss.is_gone)
 		printf("no partition of broker %d is offline\n", loss.broker);
 	else if (n == 0)
-		printf("no partition is offline because broker %d lost its last copy%s\n", loss.broker,
+		printf("no partition is offline due to a lost log directory of broker %d%s\n", loss.broker,
 		       is_running ? "" : "; if the broker itself is gone for good, add --gone");
 	else if (status == CLI_OK && !dry_run)
 		printf("%zu %s online\n", n, n == 1 ? "partition is" : "partitions are");

@@ -716,10 +716,10 @@ static const struct cli_verb verbs[] = {
 	{ "list", 0, 0, "", "list groups" },
 	{ "describe", 0, GROUPS_MAX, "[GROUP]...", "show a group's members, committed offsets and lag" },
 	{ "reset", 1, 1, "GROUP --to-earliest|--to-latest|--to-offset N|...", "change a group's committed offsets" },
-	{ "delete", 1, GROUPS_MAX, "GROUP...", "delete groups, or their committed offsets for a topic" },
+	{ "delete", 1, GROUPS_MAX, "GROUP...", "delete empty groups and their committed offsets" },
 	{ "export", 1, 1, "GROUP", "print a group's committed offsets as CSV" },
 	{ "import", 2, 2, "GROUP FILE", "commit the offsets in a CSV file for a group" },
-	{ "dead-letters", 1, 1, "GROUP", "list the records in a share group's dead-letter topic" },
+	{ "dead-letters", 1, 1, "GROUP", "list a group's dead-letter records" },
 	{ "resend", 1, 1, "GROUP", "send dead-letter records back to their original topic" },
 };
 

@@ -25,7 +25,7 @@ static bool read_way(const struct cli *c, struct offset_reset *ret)
 			given++;
 		}
 	if (given != 1) {
-		cli_error("reset needs exactly one target position", NULL,
+		cli_error("reset needs exactly one target", NULL,
 			  "Give --to-earliest, --to-latest, --to-offset N, --to-datetime TIME or --shift-by N.");
 		return false;
 	}

@@ -156,7 +156,7 @@ static int finalize(struct kc *k, const struct cli *c)
 }
 
 static const struct cli_verb verbs[] = {
-	{ "status", 0, 0, "", "show each node's release and the cluster's feature level" },
+	{ "status", 0, 0, "", "show which nodes are upgraded, and the cluster's feature level" },
 	{ "finalize", 0, 0, "", "turn on the new release's features; you cannot downgrade afterwards" },
 };
 

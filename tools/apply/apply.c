@@ -141,7 +141,7 @@ static void judge_hazards(struct run *run)
 	}
 	if (refused > 0)
 		diagnose(&run->plan.errors, (struct place){ 0 },
-			 "%d of the changes can do harm; if that is intended, add the options that the plan names",
+			 "%d of the changes can lose data or affect access; to allow that, add the options in the plan",
 			 refused);
 }
 

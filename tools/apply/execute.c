@@ -48,7 +48,7 @@ static void take_result(struct execution *x, const struct change *change, int16_
 	}
 	if (message.len <= 0)
 		message = str_of(kafka_error_text(code));
-	diagnose(&x->plan->errors, change->place, "the cluster refuses the change of %.*s: %.*s (%s)",
+	diagnose(&x->plan->errors, change->place, "the cluster refused the change to %.*s: %.*s (%s)",
 		 TEXT_STR(change->name), TEXT_STR(message), kafka_error_name(code));
 }
 

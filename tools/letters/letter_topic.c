@@ -160,7 +160,7 @@ void letter_topic_close(struct letter_topic *t)
 {
 	if (t->passed_over > 0)
 		printable_line(stderr,
-			       "moldau: warning: records of %s that were skipped, because their headers name no group: "
+			       "moldau: warning: number of records skipped in %s because their headers name no group: "
 			       "%lld. Kafka Connect adds such headers only with "
 			       "errors.deadletterqueue.context.headers.enable=true",
 			       t->name, (long long)t->passed_over);

@@ -13,6 +13,7 @@
 #include "os/clock_os.h"
 #include "tools/admin/admin_command.h"
 #include "tools/records/member.h"
+#include "tools/suggest.h"
 #include "wire/codec.h"
 #include "wire/kafka_error.h"
 
@@ -272,7 +273,8 @@ static bool group_reads(const struct resend *r, const struct letter *letter)
 
 static int refuse_foreign(const struct resend *r, const struct letter *letter)
 {
-	char what[LETTERS_TOPIC_BYTES + 160], hint[LETTERS_TOPIC_BYTES + 200];
+	char what[LETTERS_TOPIC_BYTES + 160], hint[2 * LETTERS_TOPIC_BYTES + 400];
+	char *group = suggest_quote(r->letters.resent.key);
 
 	(void)snprintf(what, sizeof what, "dead-letter record %d:%lld comes from %s-%lld, which the group does not "
 					  "read",
@@ -281,11 +283,12 @@ static int refuse_foreign(const struct resend *r, const struct letter *letter)
 	if (letter->source_partition < 0)
 		(void)snprintf(what, sizeof what, "dead-letter record %d:%lld does not name its source partition",
 			       letter->partition, (long long)letter->offset);
-	(void)snprintf(hint, sizeof hint, "Send copies elsewhere with --to TOPIC, or skip the record with `moldau "
-					  "groups reset GROUP.resent --topic %s:%d --to-offset %lld`.",
-		       r->letters.name,
-		       letter->partition, (long long)letter->offset + 1);
+	(void)snprintf(hint, sizeof hint,
+		       "Send copies elsewhere with --to TOPIC, or skip the record with "
+		       "`moldau groups reset %s --topic %s:%d --to-offset %lld`.",
+		       group, r->letters.name, letter->partition, (long long)letter->offset + 1);
 	cli_error(what, NULL, hint);
+	mem_free(group);
 	return CLI_FAILED;
 }
 

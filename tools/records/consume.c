@@ -150,7 +150,7 @@ static int out_of_range(struct consumer *s, struct cursor *p)
 	snprintf(range, sizeof range, "its offsets range from %lld to %lld", (long long)first,
 		 (long long)end - 1);
 	if (first == end)
-		snprintf(range, sizeof range, "it has no records; the next one gets the offset %lld", (long long)end);
+		snprintf(range, sizeof range, "it is empty, and its next record will get offset %lld", (long long)end);
 	cli_error(what, known ? range : NULL, "Give a valid offset, or use --from-beginning instead of --offset.");
 	return CLI_FAILED;
 }

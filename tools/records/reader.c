@@ -219,10 +219,10 @@ int reader_skip_to_start(struct reader *reader, struct cursor *cursor)
 	int status = reader_find_offset(reader, cursor, ROUTE_EARLIEST, &cursor->next);
 
 	if (status == CLI_OK && cursor->next > wanted)
-		printable_line(stderr, "moldau: the offsets %lld to %lld of %s-%d were deleted before they were read",
+		printable_line(stderr, "moldau: offsets %lld to %lld of %s-%d were deleted before they were read",
 			       wanted, (long long)cursor->next - 1, cursor->route.key, cursor->route.partition);
 	else if (status == CLI_OK)
-		printable_line(stderr, "moldau: %s-%d ends before the offset %lld", cursor->route.key,
+		printable_line(stderr, "moldau: %s-%d ends before offset %lld", cursor->route.key,
 			       cursor->route.partition, wanted);
 	return status;
 }

@@ -188,7 +188,7 @@ static int ask_any_broker(struct creation *n, int (*check)(struct login_check *,
 
 static int report_unreachable(const struct creation *n)
 {
-	cli_error("no broker can be reached as the application would reach it", n->login.why,
+	cli_error("no broker can be reached with the application's settings", n->login.why,
 		  "Nothing was changed. Check advertised.listeners, and that no client certificate is required. "
 		  "Outside the brokers' network, set " PROXY_COMMAND ".");
 	return CLI_UNREACHABLE;
