@@ -109,7 +109,7 @@ static void compare_access(struct backup_restore *r)
 
 	if (opening == OPENING_NO_AUTHENTICATION)
 		restore_add_difference(r, "no_authentication",
-				       "The original required authentication, and this cluster has a listener that "
+				       "The original required authentication, but a listener of this cluster "
 				       "does not.");
 	if (opening == OPENING_NO_AUTHORIZER)
 		restore_add_difference(r, "acls_not_enforced",
@@ -149,7 +149,7 @@ static void note_offsets_ahead(struct backup_restore *r)
 	for (const struct backup_object *o = s->snapshots.v; o < array_end(s->snapshots.v, s->snapshots.n); o++)
 		if (backup_name_has(o->name, POINT_COMPLETE) && o->name.version < s->name.version)
 			(void)snprintf(advice, sizeof advice,
-				       " The last restore point whose offsets skip nothing is --at %lld.",
+				       " The last restore point whose offsets skip no record is --at %lld.",
 				       (long long)backup_name_time_ms(o->name));
 	restore_add_difference(r, "offsets_ahead",
 			       "The groups' offsets are newer than some partitions or transactions of the restore "

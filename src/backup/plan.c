@@ -146,7 +146,8 @@ static struct source_topic *survey_topic(struct backup_restore *r)
 
 	if (!topic || meta_topic_internal(topic->stored.name)) {
 		(void)backup_fail(s, "`moldau restore --dry-run` lists the backup's topics.",
-				  "the backup has no topic %.300s%s", r->topic, s->at_ms > 0 ? " at that time" : "");
+				  "the backup contains no topic %.300s%s", r->topic,
+				  s->at_ms > 0 ? " at that time" : "");
 		return NULL;
 	}
 	const struct tier_name last = { (uint64_t)topic->stored.last_sequence, (uint64_t)topic->stored.last_random };
@@ -186,7 +187,7 @@ static bool plan_topic(struct backup_restore *r)
 	}
 	if (topic && topic->is_torn)
 		backup_note_fault(s, topic, 0,
-				  "compaction has removed values of that time, because later values replaced them");
+				  "compaction has since removed values that were current at that time");
 	if (topic && s->until_ms > 0)
 		return restore_compare_until(r, topic);
 	return topic != NULL;
@@ -244,7 +245,7 @@ bool restore_plan_and_check(struct backup_restore *r)
 				   "--until would leave out the last records that the topic had at that time");
 	/* The points that a second try needs would be gone within seconds. */
 	if (restore_shortens_history(r) && !r->accepts_shorter_retention && !r->has_begun)
-		return backup_fail(s, "Raise it on every broker, or add --accept-shorter-retention.",
+		return backup_fail(s, "Raise backup.retention.ms on every broker, or add --accept-shorter-retention.",
 				   "this cluster's backup.retention.ms is shorter than the original's");
 	return true;
 }

@@ -36,13 +36,13 @@ static bool has_planned_ends(const struct describe_backup_response_download *d, 
 
 static bool fail_with_other_records(struct backup_source *s, struct str name)
 {
-	return backup_fail(s, HINT_OTHER, "another run has restored, or is restoring, other records as %.*s", name.len,
+	return backup_fail(s, HINT_OTHER, "%.*s is the target of another restore, with different records", name.len,
 			   name.p);
 }
 
 static bool fail_without_topic(struct backup_source *s, struct str name)
 {
-	(void)backup_fail(s, NULL, "%.*s was deleted, or released by another run, while it was being restored",
+	(void)backup_fail(s, NULL, "%.*s was deleted during the restore, or another restore has opened it to clients",
 			  name.len, name.p);
 	s->failure = FAILURE_FINAL;
 	return false;

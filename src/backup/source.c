@@ -189,8 +189,8 @@ bool backup_watch_claims(struct backup_source *s, struct tier_name newest, int64
 			return false;
 		if (now.version > 0 && tier_judge_claim(&known, now) == TIER_CLAIM_FOREIGN)
 			return backup_fail(s,
-					   "Stop it first. To run a second cluster alongside it, use `moldau restore "
-					   "--clone`.",
+					   "Stop that cluster first. To run a second cluster alongside it, use "
+					   "`moldau restore --clone`.",
 					   "the cluster that made this backup is still running");
 		if (left_ms <= 0)
 			return true;
@@ -751,7 +751,7 @@ static int find_missing_object(struct lane *lane)
 
 	if (c->name.random == 0 && c->partition < lane->topic->stored.indexed_partitions) {
 		backup_key_prefix(&c->backup_id, &c->topic_id, c->partition, key);
-		(void)snprintf(c->message, sizeof c->message, "the index below %s is missing", key);
+		(void)snprintf(c->message, sizeof c->message, "the index under the prefix %s is missing", key);
 		return E_NOENT;
 	}
 	const struct tier_entry *segment = c->tier == CURSOR_NAMED_TIER ? backup_cursor_find_missing_segment(c) : NULL;

@@ -19,7 +19,7 @@
 #define HINT_KMS_KEY "Enable the KMS key with which the objects are encrypted."
 #define HINT_EXPIRED "Renew the temporary credentials, with their session token."
 #define HINT_TOKEN "Check " AWS "web.identity.token.file, and that the role trusts the token's issuer and audience."
-#define HINT_CHECKSUM "If the store does not know CRC-32C checksums, set " S3 "checksum.enabled=false."
+#define HINT_CHECKSUM "If the object store does not support CRC-32C checksums, set " S3 "checksum.enabled=false."
 
 static const struct {
 	const char *code;
@@ -474,7 +474,7 @@ static const char *set_credential(struct str name, struct str value, struct s3_c
 		if ((size_t)value.len >= fields[i].cap)
 			return "a value is too long";
 		if (value.len > 0 && !store_is_credential(value))
-			return "a value has a space, a comment, or a character that is not ASCII";
+			return "a value contains a space, a comment, or a character that is not ASCII";
 		memcpy(fields[i].to, value.p, (size_t)value.len);
 		fields[i].to[value.len] = 0;
 	}

@@ -15,10 +15,10 @@
 /* options: moldau-backup.1 */
 static const struct cli_option options[] = {
 	{ "config", true, "FILE",
-	  "all but status: a file with the object store settings, such as a broker's configuration" },
+	  "read the backup store directly, with the settings in this file, such as a broker's" },
 	{ "set", true, "NAME=VALUE",
-	  "all but status: override a setting in the --config file; may be given several times" },
-	{ "from", true, "ID", "all but status: the backup's id; delete removes all objects of that backup's cluster" },
+	  "override a setting in the --config file; may be given several times" },
+	{ "from", true, "ID", "the backup's id; with delete, remove all objects of that backup's cluster" },
 	{ "at", true, "TIME", "verify: use the last restore point before this time instead of the newest" },
 	{ "max-age", true, "TIME", "verify: fail if the backup is older than this, such as 10m" },
 	{ "log-dir", true, "DIRECTORY",
@@ -26,13 +26,13 @@ static const struct cli_option options[] = {
 	{ "topic", true, "NAME", "points, verify, delete: only this topic; for delete, a topic that has been deleted" },
 	{ "erase", false, NULL,
 	  "delete: erase the topic's records and all restore points that need them, and wait until done" },
-	{ "dry-run", false, NULL, "delete --erase: only list the restore points that would be deleted" },
-	{ "yes", false, NULL, "delete --erase: do not ask for confirmation" },
+	{ "dry-run", false, NULL, "delete: with --erase, only list the restore points that would be deleted" },
+	{ "yes", false, NULL, "delete: with --erase, do not ask for confirmation" },
 	{ "since", true, "TIME", "undelete: recover the objects that were deleted or overwritten since this time" },
 	{ "quorum", true, "HOST:PORT,...", "metadata: the quorum's nodes (default 127.0.0.1:9093, or $MOLDAU_QUORUM)" },
 	{ "tls-certificate", true, "FILE",
 	  "metadata: a broker's or quorum node's certificate, in PEM (or $MOLDAU_TLS_CERTIFICATE)" },
-	{ "tls-key", true, "FILE", "metadata: its key (or $MOLDAU_TLS_KEY)" },
+	{ "tls-key", true, "FILE", "metadata: the certificate's private key (or $MOLDAU_TLS_KEY)" },
 	{ "tls-ca", true, "FILE", "metadata: the quorum's CA (or $MOLDAU_TLS_CA)" },
 	CLI_COMMON
 };
@@ -288,7 +288,7 @@ static bool read_backup(struct backup_session *session, struct verification *v)
 	}
 	if (only && v->partitions == 0)
 		return backup_fail(s, "`moldau restore --dry-run` lists the backup's topics.",
-				   "the backup has no topic %.300s",
+				   "the backup contains no topic %.300s",
 				   only);
 	buf_init(&v->keys, BACKUP_ARENA_MAX);
 	if (backup_has_lock_rule(s))
@@ -406,7 +406,7 @@ static bool delete_objects(struct backup_session *session, struct backup_source 
 	if (!backup_load_snapshot(s, (struct tier_name){ 0, 0 }))
 		s->snapshot.renewal_ms = INT64_MAX;
 	if (newest.version > 0 && !backup_watch_claims(s, newest, since_ms)) {
-		s->hint = "Stop it first. --topic deletes the backup of a deleted topic.";
+		s->hint = "Stop that cluster first. To delete only a deleted topic's backup, use --topic.";
 		return false;
 	}
 	d->purge.store = session->port.store;
@@ -436,7 +436,7 @@ static int report_deletion(const struct cli *c, const struct uuid *id, const str
 		       "until a lifecycle rule expires them.\n",
 		       deleted);
 	else
-		printf("The backup is deleted, with %llu objects.\n", deleted);
+		printf("The backup is deleted. Objects removed: %llu.\n", deleted);
 	if (purge->are_versions_unknown)
 		fputs("Warning: the bucket may keep old versions. Listing them needs s3:ListBucketVersions.\n", stderr);
 	return purge->has_old_versions ? CLI_FAILED : CLI_OK;
@@ -514,9 +514,10 @@ static const struct cli_verb verbs[] = {
 	[VERB_STATUS] = { "status", 0, 0, "", "show whether the backup is up to date" },
 	[VERB_POINTS] = { "points", 0, 0, "", "list restore points" },
 	[VERB_RESTORES] = { "restores", 0, 0, "", "list running and recent restores" },
-	[VERB_VERIFY] = { "verify", 0, 0, "", "read a restore point, and check that it is intact" },
-	[VERB_DELETE] = { "delete", 0, 0, "", "delete the backup of a deleted topic or cluster" },
-	[VERB_UNDELETE] = { "undelete", 0, 0, "", "recover deleted backup objects in a versioned bucket" },
+	[VERB_VERIFY] = { "verify", 0, 0, "", "read every record of a restore point, and check that it is intact" },
+	[VERB_DELETE] = { "delete", 0, 0, "",
+			  "delete the backup of a deleted topic, or all objects of a stopped cluster" },
+	[VERB_UNDELETE] = { "undelete", 0, 0, "", "recover deleted and overwritten objects in a versioned bucket" },
 	[VERB_METADATA] = { "metadata", 1, 1, "FILE", "save a copy of the quorum's metadata to a file" },
 };
 
@@ -562,7 +563,9 @@ const struct cli_command cmd_backup = {
 	.examples = "  moldau backup status\n"
 		    "  moldau backup points --topic orders\n"
 		    "  moldau backup verify --config /etc/moldau/broker.conf\n"
+		    "  moldau backup verify --config broker.conf --max-age 10m\n"
 		    "  moldau backup delete --topic orders --erase\n"
+		    "  moldau backup delete --config broker.conf --from qalcpwqNzFC4gu8G0KU8Ug\n"
 		    "  moldau backup undelete --config broker.conf --since 2h\n"
 		    "  moldau backup metadata quorum.copy --quorum 10.0.0.1:9093\n",
 	.run = run_backup_command,

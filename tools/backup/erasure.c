@@ -33,7 +33,7 @@ static const struct {
 	const char *name, *text;
 } states[] = {
 	[ERASURE_KEPT] = { "kept", "they remain in the backup store" },
-	[ERASURE_WAITING] = { "waiting", "the cluster first makes a restore point of what remains" },
+	[ERASURE_WAITING] = { "waiting", "the cluster first needs a restore point of the remaining data" },
 	[ERASURE_REMOVING] = { "removing", "the cluster is removing their objects" },
 	[ERASURE_UNCHECKED] = { "unchecked", "the cluster will remove them, but this broker cannot confirm that" },
 	[ERASURE_VERSIONED] = { "versioned", "the bucket keeps old versions until a lifecycle rule expires them" },
@@ -167,7 +167,7 @@ static void await_erasure(struct erasure *e, int64_t wait_ms)
 		if (!is_under_way(e) || mono_ms() - began_ms >= wait_ms)
 			return;
 		if (e->state == ERASURE_WAITING)
-			backup_show_progress(&progress, "waiting for a complete restore point of what remains");
+			backup_show_progress(&progress, "waiting for a complete restore point of the remaining data");
 		else
 			backup_show_progress(&progress, "removing the objects");
 	}

@@ -177,8 +177,8 @@ void lost_ends_protect(struct kc *k, const struct cli *c, json_t *partitions, bo
 			report_partition(c, json_array_get(list, p), has_floors);
 	}
 	if (json_object_size(topics) > 0 && margin == 0 && !cli_json(c))
-		fputs("A consumer that had read beyond what the groups, the tier and the backup know "
-		      "may skip new records.\n",
+		fputs("A consumer may skip new records if it had read past the last offset known to the groups, "
+		      "tiered storage and the backup.\n",
 		      stderr);
 	json_decref(topics);
 }

@@ -9,6 +9,7 @@
 #include "restore.h"
 #include "tools/admin/cluster_admin.h"
 #include "tools/admin/topic_offsets.h"
+#include "tools/suggest.h"
 #include "wire/kafka_error.h"
 
 #define POLL_MS 100
@@ -180,7 +181,8 @@ static void print_clients(const struct command *cmd)
 	const char *found = report->clients_n > 0 ? "These are connected now:" : "None is connected now.";
 
 	if (!report->lists_clients) {
-		printable_line(cmd->out, "Stop every client of %s first. This cluster's release does not protect them.",
+		printable_line(cmd->out, "Stop every client of %s first. This cluster's release does not protect "
+					 "running clients.",
 			       cmd->request.name.p);
 		return;
 	}
@@ -207,13 +209,13 @@ static void print_preview(const struct command *cmd)
 	if (cmd->op.kept_name.len > 0)
 		print_take_back(cmd);
 	for (int32_t i = 0; i < report->differences_n; i++)
-		printable_line(cmd->out, "* %.*s", (int)report->differences[i].message.len,
-			       report->differences[i].message.p);
+		suggest_line(cmd->out, "* %.*s", (int)report->differences[i].message.len,
+			     report->differences[i].message.p);
 	if (cmd->op.kept_name.len > 0)
 		print_clients(cmd);
 	for (int32_t i = 0; i < report->obstacles_n; i++)
-		printable_line(cmd->out, "! %.*s", (int)report->obstacles[i].message.len,
-			       report->obstacles[i].message.p);
+		suggest_line(cmd->out, "! %.*s", (int)report->obstacles[i].message.len,
+			     report->obstacles[i].message.p);
 	fflush(cmd->out);
 }
 
@@ -297,7 +299,7 @@ static void print_topic_result(const struct command *cmd, const struct restore_r
 	for (const struct restore_report_difference *d = report->differences;
 	     d < array_end(report->differences, report->differences_n); d++)
 		if (!was_previewed(cmd, d->message))
-			printable_line(stdout, "* %.*s", (int)d->message.len, d->message.p);
+			suggest_line(stdout, "* %.*s", (int)d->message.len, d->message.p);
 	int64_t offsets = find_selected(report)->offsets;
 
 	printable_line(stdout, "%.*s is restored to %s, with up to %lld record%s and the committed offsets of %d "
@@ -389,7 +391,7 @@ static int watch(struct command *cmd, int32_t known_failures)
 			if ((!is_found || op->began_ms <= began_ms) && ++stale_polls < STALE_POLLS)
 				continue;
 			return backup_print_error("the restore was cancelled, or replaced by another request", STR_NULL,
-						  STR("`moldau backup restores` shows what the cluster does now."));
+						  STR("`moldau backup restores` shows the current restores."));
 		}
 		if (op->stage == STAGE_DONE)
 			return print_result(cmd);
@@ -407,7 +409,7 @@ static int follow(struct command *cmd)
 	if (cli_json(cmd->cli))
 		cli_print_json(json_pack("{so}", "operation", operation_json(&cmd->op)), JSON_INDENT(2));
 	else
-		puts("--watch waits for it, and `moldau backup restores` shows its progress.");
+		suggest_line(stdout, "--watch waits for the restore, and `moldau backup restores` shows its progress.");
 	return CLI_OK;
 }
 
@@ -421,7 +423,7 @@ static int run_watch(struct command *cmd)
 	if (status != CLI_OK)
 		return status;
 	if (!is_found)
-		return backup_print_error("the cluster knows no such restore", STR_NULL,
+		return backup_print_error("there is no such restore", STR_NULL,
 					  STR("`moldau backup restores` lists running and recent restores."));
 	return watch(cmd, 0);
 }
@@ -571,7 +573,7 @@ static const char *find_usage_error(const struct cli *c)
 	if (cli_has(c, "watch") + cli_has(c, "cancel") + cli_has(c, "dry-run") > 1)
 		return "give only one of --watch, --cancel and --dry-run";
 	if (cli_time(c, "at", 1) <= 0)
-		return "the time is too early";
+		return "the time must be after 1970";
 	if (cli_has(c, "watch") && (cli_has(c, "at") || cli_has(c, "until")))
 		return "--watch does not accept a time; to resume a restore, repeat the request without --watch";
 	return NULL;

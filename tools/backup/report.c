@@ -3,6 +3,7 @@
 #include "base/strings.h"
 #include "restore.h"
 #include "tools/admin/cluster_admin.h"
+#include "tools/suggest.h"
 
 /* ---- JSON ---- */
 
@@ -139,7 +140,7 @@ static void add_size_cells(struct cli_table *table, const struct restore_report_
 
 static void add_note_cell(struct cli_table *table, const struct restore_report_topic *t, bool is_single)
 {
-	const char *advice = is_single ? "; --until chooses it" : "; --topic brings it back";
+	const char *advice = is_single ? "; select it with --until" : "; restore it with --topic";
 	char room[32];
 
 	if (t->deleted_ms > 0)
@@ -192,7 +193,8 @@ void restore_print_clients(const struct restore_report *r, FILE *to)
 	else
 		cli_table_free(table);
 	if (r->has_more_clients)
-		fputs("The list of clients is incomplete. `moldau clients list --topic NAME` may show more.\n", to);
+		suggest_line(to, "The list of clients is incomplete. `moldau clients list --topic NAME` may show "
+				 "more.");
 }
 
 void restore_print_steps(const struct restore_report *r)
@@ -216,7 +218,7 @@ void restore_print_report(const struct restore_report *r, bool is_single, bool i
 		return;
 	}
 	uuid_text(&r->backup_id, id);
-	printf("Backup %s: %s of %s", id, r->is_point ? "the restore point" : "its metadata is",
+	printf("Backup %s: %s of %s", id, r->is_point ? "the restore point" : "the metadata",
 	       backup_time(r->time_ms, time));
 	if (r->complete_ms >= 0)
 		printf(". Records of the last %s may be missing",
@@ -229,7 +231,7 @@ void restore_print_report(const struct restore_report *r, bool is_single, bool i
 		printf("Groups: %d. ACLs: %d. Quotas: %d. Users: %d.\n", (int)r->groups, (int)r->acls, (int)r->quotas,
 		       (int)r->users);
 	for (int32_t i = 0; i < r->differences_n; i++)
-		printable_line(stdout, "* %.*s", (int)r->differences[i].message.len, r->differences[i].message.p);
+		suggest_line(stdout, "* %.*s", (int)r->differences[i].message.len, r->differences[i].message.p);
 	restore_print_steps(r);
 	if (!is_dry_run)
 		puts("The restore is finished. Transactions that were open are aborted.");

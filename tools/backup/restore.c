@@ -12,7 +12,7 @@ static const struct cli_option options[] = {
 	  "a file with the object store settings; this command then runs the restore, not the cluster" },
 	{ "set", true, "NAME=VALUE", "override a setting in the --config file; may be given several times" },
 	{ "from", true, "ID", "the backup's id, if the object store contains several" },
-	{ "at", true, "TIME", "use the last restore point before this time, in ISO 8601 or such as 15m (ago)" },
+	{ "at", true, "TIME", "use the last restore point before this time, in ISO 8601 or as an age such as 15m" },
 	{ "dry-run", false, NULL, "list the backup's contents and age; with --config, no cluster is needed" },
 	{ "log-dir", true, "DIRECTORY",
 	  "with --config: list the records in this log directory that come after the restore point" },
@@ -24,7 +24,7 @@ static const struct cli_option options[] = {
 	{ "bump-offsets", true, "N", "offsets to skip before new records (default 1000000000, and 0 for a clone)" },
 	{ "topic", true, "NAME", "restore only this topic, which may have been deleted, into a running cluster" },
 	{ "as", true, "NEW", "with --topic: restore under this name" },
-	{ "until", true, "TIME", "with --topic: omit records after this time, in ISO 8601 or such as 15m (ago)" },
+	{ "until", true, "TIME", "with --topic: omit records after this time, in ISO 8601 or as an age such as 15m" },
 	{ "keep-as", true, "NAME", "with --topic: keep the existing topic under this name" },
 	{ "yes", false, NULL, "with --topic: roll back an existing topic without asking" },
 	{ "replace", false, NULL, "replace a running restore that has other options" },
@@ -54,9 +54,9 @@ static const char *find_usage_error(const struct cli *c)
 	if (cli_has(c, "log-dir") && !backup_names_store(c))
 		return "--log-dir needs --config";
 	if (cli_has(c, "force") && (cli_has(c, "clone") || (cli_has(c, "topic") && backup_names_store(c))))
-		return "--force is for a restore that replaces the original";
+		return "--force cannot be used with --clone, or with both --topic and --config";
 	if (cli_time(c, "until", 1) <= 0 || cli_time(c, "at", 1) <= 0)
-		return "the time is too early";
+		return "the time must be after 1970";
 	if (cli_has(c, "at") && cli_has(c, "until"))
 		return "give either --at or --until";
 	return cli_has(c, "topic") && cli_has(c, "clone") ? "give either --topic or --clone" : NULL;

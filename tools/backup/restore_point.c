@@ -42,8 +42,8 @@ static int await_point(struct kc *k, const char *topic, int64_t limit_ms, int64_
 			has_told = true;
 		}
 	}
-	cli_error(WHAT, "the backup has not completed one in time",
-		  "`moldau backup status` shows what it waits for. To delete the records anyway, add "
+	cli_error(WHAT, "no restore point was completed in time",
+		  "`moldau backup status` shows what the backup is waiting for. To delete the records anyway, add "
 		  "--skip-restore-point.");
 	return CLI_FAILED;
 }

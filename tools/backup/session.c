@@ -234,9 +234,9 @@ int backup_print_error(const char *what, struct str detail, struct str hint)
 {
 	cli_error(what, NULL, NULL);
 	if (detail.len > 0)
-		printable_line(stderr, "  %.*s", (int)detail.len, detail.p);
+		suggest_line(stderr, "  %.*s", (int)detail.len, detail.p);
 	if (hint.len > 0)
-		printable_line(stderr, "  %.*s", (int)hint.len, hint.p);
+		suggest_line(stderr, "  %.*s", (int)hint.len, hint.p);
 	return CLI_FAILED;
 }
 

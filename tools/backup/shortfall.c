@@ -169,7 +169,8 @@ void shortfall_print_newer_records(const json_t *list)
 	}
 	cli_table_print(table, stdout);
 	if (n > ROWS_MAX)
-		printf("And %zu more partitions, which a verification lists with --output json.\n", n - ROWS_MAX);
+		printf("And %zu more partitions. To list them all, verify the backup with --output json.\n",
+		       n - ROWS_MAX);
 }
 
 /* ---- earlier losses ---- */
@@ -208,7 +209,7 @@ void shortfall_print_age(int64_t complete_ms)
 		printf("Records of the last %s may be missing.\n",
 		       backup_duration(backup_wall_ms() - complete_ms, room));
 	else
-		puts("It is not known since when records may be missing.");
+		puts("The backup's age is unknown, so records of any age may be missing.");
 }
 
 int64_t shortfall_read_max_age(const struct cli *c)

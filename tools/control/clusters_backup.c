@@ -65,7 +65,7 @@ void clusters_print_backup(const json_t *cluster)
 	if (backup)
 		printable_line(stdout, "%-10s %s, interval %s, age %s%s", "backup", record_text(backup, "backupId"),
 			       backup_duration(record_int(backup, "intervalMs"), interval), age,
-			       json_is_true(record_get(backup, "hasUsers")) ? "" : ", without users: there is no key");
+			       json_is_true(record_get(backup, "hasUsers")) ? "" : ", without users (no backup key)");
 }
 
 /* ---- listing and finding ---- */
@@ -201,7 +201,7 @@ int clusters_find_deletable(const struct clusters_command *cmd, json_t **ret)
 		json_decref(*ret);
 	}
 	if (record_get(*ret, "moldauBackupStatus.ageMs"))
-		snprintf(detail, sizeof detail, "What was written in the last %s would be lost.",
+		snprintf(detail, sizeof detail, "Records written in the last %s would be lost.",
 			 backup_duration(record_int(*ret, "moldauBackupStatus.ageMs"), age));
 	char hint[CLUSTERS_HINT_BYTES];
 
@@ -312,7 +312,7 @@ static int read_contents(const struct clusters_command *cmd, const char *id, int
 			printable_line(stderr, "  %s", detail);
 		snprintf(previous, sizeof previous, "%s", detail);
 		if (status == CLI_OK && !is_reading && !*ret) {
-			cli_error(detail, NULL, strstr(detail, "secrets.key") || strstr(detail, "key of backups") ?
+			cli_error(detail, NULL, strstr(detail, "secrets.key") || strstr(detail, "backup key") ?
 				  "Check the control plane's backup-key-file, or restore with --without-users." : NULL);
 			status = CLI_FAILED;
 		}

@@ -32,7 +32,8 @@ static void print_take_over(const struct cli *c, bool taken_over)
 	if (cli_json(c))
 		cli_print_json(json_pack("{sb}", "taken_over", taken_over), JSON_INDENT(2));
 	else if (taken_over)
-		puts("This cluster owns the bucket now. No other copy of it uploads or deletes there any more.");
+		puts("This cluster owns the bucket now. No other copy of the cluster uploads or deletes there "
+		     "any more.");
 	else
 		suggest_line(stdout, "This cluster owns its bucket already, so nothing was changed. If `moldau health` "
 				     "names a broker, correct that broker's object store settings.");
@@ -55,7 +56,7 @@ int tier_take_over(struct kc *k, const struct cli *c)
 	if (r.error_code != KAFKA_NONE)
 		return kc_refused(what, r.error_code, r.error_message);
 	if (!cli_json(c))
-		(void)fputs("Claiming the bucket, and waiting until its previous owner has noticed; about 10 s.\n",
+		(void)fputs("Claiming the bucket, and waiting about 10 s for its previous owner to notice.\n",
 			    stderr);
 	for (int32_t polls = 1; polls * POLL_MS < q.wait_ms - POLL_MS * POLLS_UNTIL_SHOWN; polls++) {
 		(void)poll(NULL, 0, POLL_MS);
@@ -68,9 +69,10 @@ int tier_take_over(struct kc *k, const struct cli *c)
 			print_take_over(c, owner.term != term);
 			return CLI_OK;
 		}
-		cli_error(what, "another copy of this cluster has used it, and may still be running",
-			  "Give this cluster its own rsm.config.key.prefix. To replace the other, stop it and wait "
-			  "10 minutes, or add --force. This cluster's retention then deletes the other's records.");
+		cli_error(what, "another copy of this cluster has used the bucket, and may still be running",
+			  "Give this cluster its own rsm.config.key.prefix. To replace the other copy, stop it and "
+			  "wait 10 minutes, or add --force. This cluster's retention then deletes that copy's "
+			  "records.");
 		return CLI_FAILED;
 	}
 	cli_error(what, "no broker has stored a claim in time",
@@ -131,7 +133,7 @@ int tier_discard_records(struct kc *k, const struct cli *c, bool set_aside)
 		return CLI_OK;
 	}
 	if (r.losses_n == 0)
-		puts(set_aside ? "nothing of this topic is set aside" : "this topic has no records to give up");
+		puts(set_aside ? "no records of this topic are set aside" : "this topic has no records to give up");
 	json_decref(result);
 	return CLI_OK;
 }

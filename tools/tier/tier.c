@@ -80,11 +80,12 @@ static int check_store(const struct cli *c)
 }
 
 static const struct cli_verb verbs[] = {
-	[VERB_CHECK] = { "check", 0, 0, "", "check that the bucket can be written and read" },
+	[VERB_CHECK] = { "check", 0, 0, "", "check that the bucket allows writes, reads, listings and deletes" },
 	[VERB_TAKE_OVER] = { "take-over", 0, 0, "", "make this cluster the owner of the bucket's data" },
 	[VERB_ACCEPT_LOSS] = { "accept-loss", 1, 1, "TOPIC",
-			       "give up a topic's records that are missing from the bucket" },
-	[VERB_DISCARD] = { "discard", 1, 1, "TOPIC", "give up all of a topic's records in the bucket" },
+			       "give up a topic's unreadable tiered records, so that consumers can continue" },
+	[VERB_DISCARD] = { "discard", 1, 1, "TOPIC",
+			   "delete a topic's tiered records that were set aside after a restore" },
 };
 
 static int run_tier_command(const struct cli *c)
@@ -119,6 +120,7 @@ const struct cli_command cmd_tier = {
 	.options = options,
 	.examples = "  moldau tier check --config /etc/moldau/broker.conf\n"
 		    "  moldau tier take-over\n"
-		    "  moldau tier accept-loss orders --dry-run\n",
+		    "  moldau tier accept-loss orders --dry-run\n"
+		    "  moldau tier discard orders --partition 0 --dry-run\n",
 	.run = run_tier_command,
 };

@@ -87,7 +87,7 @@ static void drop_segments(struct tier_job *job)
 		mark_for_deletion(job, TIER_MANIFEST, older->name);
 	mark_for_deletion(job, TIER_MANIFEST, tier_manifest_name(&job->node));
 	if (tier_manifest_drop(m, start, older) != OK) {
-		tier_job_fail(job, E_BAD, "an older manifest does not fit the current one", NULL);
+		tier_job_fail(job, E_BAD, "an older manifest does not match the current manifest", NULL);
 	} else if (m->start < m->end) {
 		tier_job_put_manifest(job, m, commit_manifest);
 	} else {

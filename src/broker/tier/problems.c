@@ -43,7 +43,7 @@ void tier_report_store_problems(struct tier *t)
 		report(t, PROBLEM_TIER_LISTING_LAGS, STR_NULL, t->env->node_id, NULL);
 	else if (tier_is_barred(&t->owner))
 		report(t, codes[t->owner.standing], STR_NULL, t->env->node_id,
-		       tier_owner_has_rival(t) ? "that one is still running" : NULL);
+		       tier_owner_has_rival(t) ? "the other copy is still running" : NULL);
 }
 
 /* Turning tiering off passes through the same state, so it takes two searches. */

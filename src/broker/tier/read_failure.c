@@ -27,12 +27,13 @@ void tier_report_read_failure(struct role_env *env, uint64_t *next_log_us, const
 		hint = "A newer release wrote it. Upgrade this broker.";
 	} else if (err == E_NOENT) {
 		message = "an object is missing from the bucket";
-		hint = "If this repeats, consumers wait at its offsets. Restore the object, or move them past it.";
+		hint = "If this repeats, consumers wait at its offsets. Restore the object, or reset their offsets "
+		       "past it.";
 	} else if (err == E_DAMAGED) {
 		message = "an object in the bucket is archived, or its encryption key is disabled";
 	} else if (downloaded || err == E_RANGE || err == E_LIMIT) {
 		message = "an object in the bucket is damaged";
-		hint = "Consumers wait at its offsets. Restore the object, or move them past it.";
+		hint = "Consumers wait at its offsets. Restore the object, or reset their offsets past it.";
 	}
 	env->log(env, LOG_WARN, message, detail, hint);
 }

@@ -77,7 +77,7 @@ static void report_rebuild(struct tier_job *job)
 			     " from_offset=", job->proposal.end, "`moldau health` says how to delete them.");
 	if (job->proposal.end > job->node.end)
 		tier_job_log(job, LOG_WARN,
-			     "the bucket was ahead of the quorum: the partition's tier was rebuilt from it",
+			     "the bucket was ahead of the quorum: the partition's catalog was rebuilt from the bucket",
 			     " end=", job->proposal.end, NULL);
 	else if (!b->borrows && b->next.stored_bytes > 0)
 		tier_job_log(job, LOG_WARN, "the partition's manifest was rebuilt from the segments", " segments=",

@@ -43,7 +43,8 @@ static void restart_replica(struct tier_job *job)
 	if (!err)
 		err = view.tier_end < job->node.end ? E_AGAIN : seed_replica(job, slot);
 	if (err == OK)
-		tier_job_log(job, LOG_INFO, "replica restarts at the tier's end", " offset=", job->node.end, NULL);
+		tier_job_log(job, LOG_INFO, "replica restarts after the last tiered offset", " offset=",
+			     job->node.end, NULL);
 	/* Its segments may be what fills the disk, and the store has them all. */
 	if (err == E_NOSPC && view.end > view.local_log_start) {
 		int truncated = part_follow_truncate(env->table, slot, job->leader_epoch, view.log_start, true);
@@ -71,7 +72,7 @@ static void release(struct tier_job *job)
 }
 
 static const struct tier_job_type restart_job = {
-	.failure = "a replica could not be started at the tier's end",
+	.failure = "a replica could not be started after the last tiered offset",
 	.lane = TIER_LANE_RESTART,
 	.errors = COUNT_TIER_RESTART_ERRORS,
 	.bytes = sizeof(struct restart),

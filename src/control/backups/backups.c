@@ -32,7 +32,8 @@ bool backups_check_key_file(const char *path, char *why)
 
 	if (!is_usable)
 		snprintf(why, CONTROL_WHY_BYTES, "backup-key-file %.300s: %s", path,
-			 text ? "a key has at least 32 characters; `openssl rand -hex 32` makes one" : strerror(errno));
+			 text ? "the key must have at least 32 characters; `openssl rand -hex 32` makes one" :
+				strerror(errno));
 	mem_free(text);
 	return is_usable;
 }

@@ -301,7 +301,7 @@ const struct command_status *command_poll_dry_run(struct control *control, json_
 		if (!command->is_released && json_equal(command->dry_run, restore))
 			found = command;
 	}
-	snprintf(why, CONTROL_WHY_BYTES, "%d backups are being read already. Try again later.", n);
+	snprintf(why, CONTROL_WHY_BYTES, "The control plane is already reading %d backups. Try again later.", n);
 	if (!found && (n >= DRY_RUNS_MAX || !(found = command_start(control, restore, NULL, why))))
 		return NULL;
 	found->dry_run = found->dry_run ? found->dry_run : json_incref(restore);

@@ -180,8 +180,8 @@ static void advance_purge(struct control *control, const struct uuid *id, json_t
 
 	if (state == PURGE_FOREIGN) {
 		give_up_purge(control, id, record,
-			      "A copy of the cluster, or one that was restored from it, may use it. "
-			      "If none does, run `moldau clusters delete-backup --force`.");
+			      "A copy of the cluster, or one that was restored from it, may still use the backup. If "
+			      "none does, run `moldau clusters delete-backup --force`.");
 	} else if (state == PURGE_VERSIONED && !has_expired(control, record)) {
 		give_up_purge(control, id, record, OLD_VERSIONS);
 	} else if (state != PURGE_RUNNING) {

@@ -163,7 +163,7 @@ static void put_index(struct tier_job *job)
 	buf_release(&job->body);
 	buf_init(&job->body, BACKUP_OBJECT_BYTES_MAX);
 	if (backup_encode(&wire_backup_index, &u->index, &job->body) != OK) {
-		tier_job_fail(job, E_LIMIT, "the partition has too many pieces for an index", NULL);
+		tier_job_fail(job, E_LIMIT, "the partition has too many backup objects for an index", NULL);
 		return;
 	}
 	tier_job_put(job, TIER_MANIFEST, u->name,
@@ -288,7 +288,7 @@ static void update_histories(struct upload *u, bool has_lost)
 	};
 	tier_job_log(job, LOG_WARN,
 		     u->is_unreadable ? "the index of a backup is damaged: the partition is uploaded again" :
-					"the backup may have records that the partition has lost: they stay for "
+					"the backup may contain records that the partition has lost: they stay for "
 					"backup.retention.ms",
 		     " backup_end=", base->end,
 		     "`moldau restore --topic NAME --as NEW --until TIME` brings them back.");

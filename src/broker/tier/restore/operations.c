@@ -84,7 +84,7 @@ static void log_outcome(const struct restore_runner *runner)
 	if (op->stage == STAGE_DONE)
 		env->log(env, LOG_INFO, "a restore is finished", detail, NULL);
 	else
-		env->log(env, LOG_WARN, restore_is_running(op) ? "a restore is tried again" : "a restore has failed",
+		env->log(env, LOG_WARN, restore_is_running(op) ? "retrying a restore" : "a restore has failed",
 			 detail, "`moldau backup restores` lists the restores.");
 }
 

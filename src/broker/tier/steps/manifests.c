@@ -191,7 +191,7 @@ static void pick_segment(struct tier_job *job)
 	if (m->segment)
 		tier_job_return(job);
 	else
-		tier_job_fail(job, E_BAD, "the manifests do not fit the catalog", NULL);
+		tier_job_fail(job, E_BAD, "the manifests do not match the catalog", NULL);
 }
 
 void tier_job_find_segment(struct tier_job *job, struct tier_manifests *m, int64_t offset, tier_step *next)
