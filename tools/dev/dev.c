@@ -117,7 +117,7 @@ static bool choose_quorum_ports(struct dev *d, const struct cli *c)
 		char text[64];
 
 		snprintf(text, sizeof text, "its quorum has %d node%s", n == 1 ? 1 : n / 2, n == 1 ? "" : "s");
-		return die("the directory belongs to another cluster", text,
+		return die("the directory's cluster has another quorum size", text,
 			   "give that number with --quorum, or choose another --dir");
 	}
 	for (int i = 0; i < want; i++) {
@@ -337,7 +337,7 @@ static bool check_listeners(const struct conf *conf, int port)
 	for (int i = 0; i < n; i++)
 		if (v[i].port == port && covers_loopback(v[i].host))
 			return true;
-	snprintf(why, sizeof why, "one of them has to be 127.0.0.1:%d, or all addresses at that port", port);
+	snprintf(why, sizeof why, "one listener must be 127.0.0.1:%d, or all addresses at that port", port);
 	return die("the listeners do not match --port", why, "set --port to the port in the listeners setting");
 }
 

@@ -425,7 +425,8 @@ void administrator_store_password(const char *path, const char *name, const char
 	if (!fs_exists(hosts_path(directory, DIRECTORY_INVENTORY)))
 		return;
 	if (hosts_run_moldau(update, RUN_INHERIT, &output, &errors) != CLI_OK) {
-		hosts_warn("the hosts' archives get the new password only with the next `moldau hosts apply`:");
+		hosts_warn("the hosts' archives get the new password only with the next `moldau hosts apply %s`:",
+			   hosts_quote(directory));
 		hosts_show_lines(errors);
 	}
 }
@@ -436,7 +437,9 @@ const char *administrator_require_name(const struct directory *d)
 
 	if (!name)
 		hosts_fail(CLI_FAILED, "the brokers have no super user", NULL,
-			   "Run `moldau hosts update` with --set super.users=User:admin, and install the archives.");
+			   hosts_format("Run `moldau hosts update %s --set super.users=User:admin`, "
+					"and install the archives.",
+					hosts_quote(d->path)));
 	return name;
 }
 
@@ -462,7 +465,7 @@ static void await_broker(struct login_check *check, struct endpoint broker)
 	}
 	if (err == E_PERM)
 		hosts_fail(CLI_FAILED, hosts_format("the password is stored, but %s rejects it", endpoint_text(broker)),
-			   check->why, "Check that its listener offers SCRAM-SHA-512, and see its log.");
+			   check->why, "Check that the broker's listener offers SCRAM-SHA-512, and see its log.");
 	if (err != OK)
 		hosts_warn("the new password could not be tested at %s: %s", endpoint_text(broker), check->why);
 }

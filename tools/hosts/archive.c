@@ -30,7 +30,7 @@ struct bytes archive_pack(const char *directory, const char *last)
 	if (archive.bad)
 		why = "A host's files must not exceed 16 MiB in total.";
 	if (status != 0 || archive.bad)
-		hosts_fail(CLI_FAILED, hosts_format("cannot make an archive of %s", directory), why,
+		hosts_fail(CLI_FAILED, hosts_format("cannot create an archive of %s", directory), why,
 			   "Correct that, and run this command again.");
 	int32_t len = (int32_t)archive.len;
 

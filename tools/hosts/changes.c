@@ -47,7 +47,9 @@ static void check_certificates(const struct directory *d, const char *address)
 		hosts_fail(CLI_USAGE, "--certificates does not apply: this cluster presents certificates "
 				      "from its own CA to clients",
 			   NULL,
-			   "`moldau hosts renew --certificates` switches all hosts to your own certificates.");
+			   hosts_format("`moldau hosts renew %s --certificates DIR` switches all hosts "
+					"to your own certificates.",
+					hosts_quote(d->path)));
 	signer_check_own_certificate(d->cli, d->inventory, address);
 }
 
@@ -61,7 +63,7 @@ static int finish(const struct directory *d, const char *result, const struct in
 	}
 	hosts_say(d->cli, "%s %s", result, first ? "Install its archive there:" : "Install the archives:");
 	directory_show_apply(d);
-	hosts_say(d->cli, "Or install them yourself, one host at a time and without the client checks:");
+	hosts_say(d->cli, "Or install the archives yourself, one host at a time and without the client checks:");
 	if (first)
 		directory_show_install(d, first, install_options);
 	for (int i = 0; i < d->inventory->n; i++)
@@ -175,7 +177,7 @@ int hosts_replace(const struct cli *c)
 		host->bound_address = bound_address;
 	if (address && strcmp(address, host->address) != 0) {
 		refuse_running_host(&d, host,
-				    "Stop its daemons, or shut it down, before another host takes its place.");
+				    "Stop its daemons, or shut it down, before you replace it.");
 		host->former_address = host->address;
 		host->address = address;
 	}
@@ -274,15 +276,15 @@ int hosts_renew(const struct cli *c)
 	directory_publish(&d);
 	hosts_say(c, "The hosts have new certificates, which are valid until %s.", hosts_date(signer.expires_s));
 	if (before->has_own_certificates == d.inventory->has_own_certificates)
-		return finish(&d, "They need no restart.", NULL, "");
+		return finish(&d, "The hosts need no restart.", NULL, "");
 	const char *trusted = directory_file(&d, DIRECTORY_CLIENTS_CA);
 
 	/* --apply would lock the clients out and still pass its checks, since the administrator has the new CA. */
 	if (cli_has(c, "apply"))
 		hosts_fail(CLI_FAILED, "the clients need the new CA before the hosts can use it", trusted,
-			   hosts_format("Let all clients trust that file too, and then run `moldau hosts apply %s`.",
+			   hosts_format("Make all clients trust that file too, and then run `moldau hosts apply %s`.",
 					hosts_quote(d.path)));
-	return finish(&d, hosts_format("Let the clients trust %s first.", trusted), NULL, " --restart");
+	return finish(&d, hosts_format("First make the clients trust %s.", trusted), NULL, " --restart");
 }
 
 int hosts_update(const struct cli *c)

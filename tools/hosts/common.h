@@ -25,8 +25,9 @@
 
 /* The release of META_LEVEL_FLOOR. No daemon of this release may run beside an older one. */
 #define HOSTS_PREVIOUS_RELEASE "0.10.0"
+/* A format that takes the cluster's directory. */
 #define HOSTS_FULL_STOP_ADVICE \
-	"Install this release on all hosts, and run `moldau hosts apply DIR --stop-all`, which keeps all data."
+	"Install this release on all hosts, and run `moldau hosts apply %s --stop-all`, which keeps all data."
 
 #define HOSTS_FILES_MAX 64
 #define HOSTS_NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"

@@ -53,7 +53,7 @@ struct directory directory_lock(const struct cli *c)
 
 	if (fd < 0)
 		hosts_fail(CLI_USAGE, hosts_format("cannot open the directory %s", d.path), strerror(errno),
-			   "Name the directory that `moldau hosts init` made.");
+			   "Name the directory that `moldau hosts init` created.");
 	/* Two commands that add a host at once would give both hosts the same node.id. */
 	if (flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
 		hosts_fail(CLI_FAILED, "another command is using this directory", d.path,
@@ -68,7 +68,7 @@ struct directory directory_open(const struct cli *c)
 
 	if (!fs_exists(path))
 		hosts_fail(CLI_USAGE, "this is not the directory of a cluster", hosts_format("%s does not exist", path),
-			   "Name the directory that `moldau hosts init` made.");
+			   "Name the directory that `moldau hosts init` created.");
 	d.inventory = inventory_read(path, NULL);
 	return d;
 }
@@ -279,17 +279,25 @@ void directory_apply_set_options(const struct directory *d)
 	}
 }
 
+struct merge_target {
+	const char *directory, *file;
+};
+
 /* An edited line that has to change names the old address, so the host could not start if it were kept. */
-static void on_conflict(void *path, const char *name)
+static void on_conflict(void *ctx, const char *name)
 {
+	const struct merge_target *target = ctx;
+
 	hosts_warn("%s: your change of %s was not carried over; make the change again in that file, and run "
-		   "`moldau hosts update`",
-		   (const char *)path, name);
+		   "`moldau hosts update %s`",
+		   target->file, name, hosts_quote(target->directory));
 }
 
-static void merge(const char *from, const char *to, const char *base, const char *wanted)
+static void merge(const struct directory *d, const char *from, const char *to, const char *base, const char *wanted)
 {
-	hosts_write(to, hosts_adopt(properties_edit_merge(base, wanted, read_for_edit(from), on_conflict, (void *)to)));
+	struct merge_target target = { d->path, to };
+
+	hosts_write(to, hosts_adopt(properties_edit_merge(base, wanted, read_for_edit(from), on_conflict, &target)));
 }
 
 void directory_follow_host(const struct directory *d, struct inventory *before, int node)
@@ -299,9 +307,9 @@ void directory_follow_host(const struct directory *d, struct inventory *before, 
 	const char *broker = directory_host_file(d, old, HOSTS_BROKER_CONF);
 	const char *quorum = directory_host_file(d, old, HOSTS_QUORUM_CONF);
 
-	merge(broker, broker, host_settings_broker(before, old), host_settings_broker(d->inventory, new));
+	merge(d, broker, broker, host_settings_broker(before, old), host_settings_broker(d->inventory, new));
 	if (new->has_quorum_node)
-		merge(quorum, quorum, host_settings_quorum(before, old), host_settings_quorum(d->inventory, new));
+		merge(d, quorum, quorum, host_settings_quorum(before, old), host_settings_quorum(d->inventory, new));
 }
 
 void directory_follow_inventory(const struct directory *d, struct inventory *before)
@@ -336,10 +344,10 @@ void directory_copy_host(const struct directory *d, const struct inventory_host 
 		if (!is_for_one_host(files.names[i]))
 			hosts_write_bytes(directory_host_file(d, to, files.names[i]),
 					  hosts_read_bytes(directory_host_file(d, from, files.names[i])));
-	merge(directory_host_file(d, from, HOSTS_BROKER_CONF), directory_host_file(d, to, HOSTS_BROKER_CONF),
+	merge(d, directory_host_file(d, from, HOSTS_BROKER_CONF), directory_host_file(d, to, HOSTS_BROKER_CONF),
 	      host_settings_broker(d->inventory, from), host_settings_broker(d->inventory, to));
 	if (to->has_quorum_node && from->has_quorum_node)
-		merge(directory_host_file(d, from, HOSTS_QUORUM_CONF), directory_host_file(d, to, HOSTS_QUORUM_CONF),
+		merge(d, directory_host_file(d, from, HOSTS_QUORUM_CONF), directory_host_file(d, to, HOSTS_QUORUM_CONF),
 		      host_settings_quorum(d->inventory, from), host_settings_quorum(d->inventory, to));
 	else if (to->has_quorum_node)
 		hosts_write(directory_host_file(d, to, HOSTS_QUORUM_CONF), host_settings_quorum(d->inventory, to));
@@ -359,7 +367,7 @@ void directory_keep_own_settings(const struct directory *d, const struct directo
 		host_settings_broker(former->inventory, from), host_settings_broker(former->inventory, host),
 		read_for_edit(directory_host_file(former, from, HOSTS_BROKER_CONF)), ignore_conflict, NULL));
 
-	merge(directory_host_file(former, host, HOSTS_BROKER_CONF), path, former_copy, hosts_read(path));
+	merge(d, directory_host_file(former, host, HOSTS_BROKER_CONF), path, former_copy, hosts_read(path));
 }
 
 /* ---- archives ---- */

@@ -340,6 +340,7 @@ void edits_take(const struct directory *d, const struct survey *survey, const st
 	edits_remember(d, survey);
 	if (m.conflicts > 0)
 		hosts_fail(CLI_FAILED, "edits on the hosts conflict with the directory", "No host was changed.",
-			   "Make both agree, or run `moldau hosts apply` with --set NAME=VALUE, or with "
-			   "--overwrite NAME to keep the directory's value.");
+			   hosts_format("Edit one side to match the other, or run `moldau hosts apply %s` with "
+					"--set NAME=VALUE, or with --overwrite NAME to keep the directory's value.",
+					hosts_quote(d->path)));
 }

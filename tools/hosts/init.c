@@ -137,9 +137,11 @@ static struct directory reopen(const struct cli *c, const struct inventory *plan
 	if (!has_same_hosts(d.inventory, planned))
 		hosts_fail(CLI_FAILED,
 			   hosts_format("%s already describes a cluster with other hosts or options", d.path),
-			   "`moldau hosts add` and `moldau hosts replace` change the hosts of a cluster.",
+			   hosts_format("To change its hosts, use `moldau hosts add %s HOST` or "
+					"`moldau hosts replace %s HOST NEW-HOST`.",
+					hosts_quote(d.path), hosts_quote(d.path)),
 			   hosts_format(
-				   "If none is installed yet, delete the directory, run `moldau profile delete %s`, "
+				   "If no host is set up yet, delete the directory, run `moldau profile delete %s`, "
 				   "and try again.",
 				   d.inventory->profile));
 	if (cli_has(c, "ca") && !signer_is_same(&d))

@@ -95,7 +95,7 @@ static void find_reference(struct pull *p)
 
 		if (!found && !cli_has(p->d.cli, "force"))
 			hosts_fail(CLI_FAILED,
-				   hosts_format("host %d at %s has not sent its files", host->node, host->address),
+				   hosts_format("cannot read the files of host %d at %s", host->node, host->address),
 				   "Nothing was changed.",
 				   "Start it. If it is lost or was never installed, add --force.");
 		if (!found)
@@ -106,7 +106,7 @@ static void find_reference(struct pull *p)
 			p->reference = found;
 	}
 	if (!p->reference)
-		hosts_fail(CLI_FAILED, "none of the cluster's current hosts has sent its files", NULL, NULL);
+		hosts_fail(CLI_FAILED, "cannot read the files of any current host of the cluster", NULL, NULL);
 }
 
 /* The new revision descends from what each host has, also from a change that only --force could give it. */
@@ -257,8 +257,8 @@ static void report_result(const struct pull *p)
 		if (!p->survey->hosts[i].files && inventory_find_address(p->d.inventory, p->survey->hosts[i].address))
 			silent = hosts_enumerate(silent, p->survey->hosts[i].address);
 	if (silent)
-		hosts_say(p->d.cli, "%s is up to date with the hosts, except %s, which sent no files.", p->d.path,
-			  silent);
+		hosts_say(p->d.cli, "%s is up to date with the hosts, except %s, whose files could not be read.",
+			  p->d.path, silent);
 	else
 		hosts_say(p->d.cli, "%s is up to date with the hosts.", p->d.path);
 }
@@ -276,16 +276,16 @@ static void advise(const struct pull *p)
 	if (!fs_exists(directory_file(d, DIRECTORY_ADMIN)))
 		hosts_say(d->cli,
 			  "The hosts do not store the administrator's password. Copy " DIRECTORY_ADMIN
-			  " here, or run: moldau hosts reset-admin %s",
-			  hosts_quote(d->path));
+			  " to %s, or run: moldau hosts reset-admin %s",
+			  d->path, hosts_quote(d->path));
 	if (!signer_is_available(d))
 		hosts_say(d->cli,
-			  "The hosts do not store the CA's key. Copy " DIRECTORY_CA_KEY " here, or run: "
+			  "The hosts do not store the CA's key. Copy " DIRECTORY_CA_KEY " to %s, or run: "
 			  "moldau hosts rotate %s",
-			  hosts_quote(d->path));
+			  d->path, hosts_quote(d->path));
 	if (d->inventory->has_own_certificates && !fs_exists(directory_file(d, DIRECTORY_CLIENTS_CA)))
-		hosts_say(d->cli, "Copy the root CA of your own certificates to %s, and run `moldau hosts update`.",
-			  directory_file(d, DIRECTORY_CLIENTS_CA));
+		hosts_say(d->cli, "Copy the root CA of your own certificates to %s, and run `moldau hosts update %s`.",
+			  directory_file(d, DIRECTORY_CLIENTS_CA), hosts_quote(d->path));
 }
 
 /* ---- the verb ---- */

@@ -153,7 +153,7 @@ bool remote_fall_back(const struct cli *c, const char *address)
 		reached_by_default.n--;
 		return false;
 	}
-	hosts_warn("the command in %s fails, so this uses: %s", hosts_path(c->args[1], SSH_FILE),
+	hosts_warn("the command in %s fails, so this one is used instead: %s", hosts_path(c->args[1], SSH_FILE),
 		   remote_format_prefix(c, address));
 	return true;
 }
@@ -176,7 +176,7 @@ struct bytes remote_find_archive(const char *address, struct bytes output)
 
 	if (start >= 0)
 		return (struct bytes){ output.p + start, output.len - start };
-	hosts_fail(CLI_FAILED, hosts_format("%s has sent no archive", address),
+	hosts_fail(CLI_FAILED, hosts_format("%s did not send an archive", address),
 		   hosts_format("Its output was: %.200s", (const char *)output.p),
 		   "Check that --ssh and the login shell there run the command that they are given.");
 }

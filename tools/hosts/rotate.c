@@ -110,8 +110,8 @@ int hosts_reset_admin(const struct cli *c)
 static void check_is_secured(const struct directory *d)
 {
 	if (!quorum_access_of_broker(directory_of_host(d, &d->inventory->hosts[0])).certificate)
-		hosts_fail(CLI_FAILED, "the quorum has no TLS, so anyone who reaches it could read new secrets",
-			   "Nothing was changed.", "Give it TLS first; see moldau-quorum(8).");
+		hosts_fail(CLI_FAILED, "the quorum does not use TLS, so anyone who reaches it could read new secrets",
+			   "Nothing was changed.", "Set up TLS for the quorum first; see moldau-quorum(8).");
 	(void)administrator_require_name(d);
 }
 
@@ -192,7 +192,8 @@ static void check_new_bucket_key(const struct directory *d)
 
 static void replace_keys(const struct directory *d)
 {
-	hosts_say(d->cli, "Step 5 of 5: the brokers get a new key and restart, and the administrator a new password.");
+	hosts_say(d->cli,
+		  "Step 5 of 5: the brokers get a new key and restart, and the administrator gets a new password.");
 	install_all(d);
 	struct quorum_link *link = open_quorum(d);
 
@@ -233,12 +234,13 @@ static const char *list_names(const struct directory *d, const char *command, co
 static void report_logins(const struct directory *d)
 {
 	const char *users = list_names(d, "users", "user"), *mirrors = list_names(d, "mirror", "name");
+	const char *profile = d->inventory->profile;
 
-	hosts_say(d->cli, "  Check that `moldau acls list` and these users are all yours: %s.",
-		  users ? users : "see `moldau users list`");
+	hosts_say(d->cli, "  Check that the ACLs in `moldau acls list --profile %s` and these users are all yours: %s.",
+		  profile, users ? users : hosts_format("see `moldau users list --profile %s`", profile));
 	if (!mirrors || mirrors[0])
 		hosts_say(d->cli, "  Replace the credentials of these mirrors on their source clusters: %s.",
-			  mirrors ? mirrors : "see `moldau mirror list`");
+			  mirrors ? mirrors : hosts_format("see `moldau mirror list --profile %s`", profile));
 }
 
 static void report(const struct directory *d)
@@ -275,7 +277,9 @@ int hosts_rotate(const struct cli *c)
 		hosts_fail(CLI_USAGE, "--certificates does not apply: this cluster presents certificates "
 				      "from its own CA to clients",
 			   NULL,
-			   "`moldau hosts renew --certificates` switches all hosts to your own certificates.");
+			   hosts_format("`moldau hosts renew %s --certificates DIR` switches all hosts "
+					"to your own certificates.",
+					hosts_quote(d.path)));
 	for (int i = 0; i < d.inventory->n; i++)
 		signer_check_own_certificate(c, d.inventory, d.inventory->hosts[i].address);
 	bucket_replace_credentials(&d);

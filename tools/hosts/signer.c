@@ -35,7 +35,9 @@ static struct signer make_signer(const struct cli *c, const char *authority)
 
 	if (left_s < DAY_S)
 		hosts_fail(CLI_FAILED, "the CA expires within a day, or has expired", subject,
-			   "`moldau hosts rotate` replaces it.");
+			   cli_has(c, "ca") ? "Give a CA that is valid for longer." :
+					      hosts_format("`moldau hosts rotate %s` replaces it.",
+							   hosts_quote(c->args[1])));
 	/* Nobody accepts a certificate after the end of its CA, so a later date would hide when it stops working. */
 	if (lifetime_s > left_s) {
 		hosts_warn("the CA expires on %s, so the new certificates expire then too", hosts_date(now_s + left_s));
@@ -161,7 +163,7 @@ static void sign(const struct signer *signer, const struct cert_wish *request, c
 	const char *identity = hosts_adopt(cert_os_sign(signer->authority, request, signer->lifetime_s));
 
 	if (!identity)
-		hosts_fail(CLI_FAILED, hosts_format("cannot make the certificate %s", path), NULL,
+		hosts_fail(CLI_FAILED, hosts_format("cannot create the certificate %s", path), NULL,
 			   "Check the names in advertised.listeners of that host's broker.conf.");
 	hosts_write(path, identity);
 }
@@ -318,8 +320,9 @@ void signer_revoke(const struct directory *d, const struct inventory_host *host)
 
 	/* Other hosts may have certificates of the same name. */
 	if (identity && !is_signed_here(identity, host))
-		hosts_warn("the old certificate of host %d was made by hand, and works until `moldau hosts rotate`",
-			   host->node);
+		hosts_warn("the old certificate of host %d was made by hand, and stays valid until you run "
+			   "`moldau hosts rotate %s`",
+			   host->node, hosts_quote(d->path));
 	hosts_names_add(&d->inventory->history.revoked, name_certificate(d->inventory, host));
 }
 

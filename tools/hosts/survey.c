@@ -34,7 +34,7 @@ static const char *copy_member(const json_t *object, const char *name)
 	return text ? hosts_format("%s", text) : NULL;
 }
 
-static void read_facts(struct survey *survey, struct surveyed_host *host)
+static void read_facts(const struct cli *c, struct survey *survey, struct surveyed_host *host)
 {
 	const char *path = hosts_path(host->files, EXPORT_FILE);
 	json_t *facts = json_loads(hosts_read(path), 0, NULL);
@@ -49,7 +49,8 @@ static void read_facts(struct survey *survey, struct surveyed_host *host)
 			   hosts_format("%s has the programs of a release before " HOSTS_PREVIOUS_RELEASE
 					", so no host was changed",
 					host->address),
-			   "This release cannot run in the same cluster as that release.", HOSTS_FULL_STOP_ADVICE);
+			   "This release cannot run in the same cluster as that release.",
+			   hosts_format(HOSTS_FULL_STOP_ADVICE, hosts_quote(c->args[1])));
 	if (inventory)
 		consider_inventory(survey, inventory_parse(inventory, "the quorum's list of hosts", NULL),
 				   host->address);
@@ -128,7 +129,7 @@ const struct surveyed_host *survey_ask(const struct cli *c, struct survey *surve
 	}
 	host->files = hosts_format("%s/%d", scratch, survey->n);
 	unpack(remote_find_archive(address, archive), host->files);
-	read_facts(survey, host);
+	read_facts(c, survey, host);
 	if (!fs_exists(hosts_path(host->files, HOSTS_MANIFEST))) {
 		host->node = read_node_id(host);
 		return host;
@@ -164,7 +165,7 @@ struct survey *survey_run(const struct cli *c, const struct hosts_names *address
 	for (int i = 0; i < survey->n; i++)
 		if (survey->hosts[i].files)
 			return survey;
-	hosts_fail(CLI_FAILED, "no host has sent its files",
+	hosts_fail(CLI_FAILED, "cannot read the files of any host",
 		   "The hosts need Moldau " HOSTS_PREVIOUS_RELEASE " or later.",
 		   "Name a running host. If you do not log in as root, add --ssh 'ssh USER@%h sudo'.");
 }
@@ -183,7 +184,7 @@ const struct surveyed_host *survey_find(const struct survey *survey, const struc
 static void describe_host(const struct surveyed_host *found, struct inventory *inventory)
 {
 	if (!found->files || !found->cluster_id)
-		hosts_fail(CLI_FAILED, hosts_format("%s has not sent its files", found->address), NULL,
+		hosts_fail(CLI_FAILED, hosts_format("cannot read the files of %s", found->address), NULL,
 			   "All hosts of a cluster that was set up by hand must respond.");
 	struct properties settings = hosts_read_settings(hosts_path(found->files, HOSTS_BROKER_CONF));
 	const char *rack = hosts_setting(&settings, "broker.rack");

@@ -165,13 +165,13 @@ static void print_table(const struct repair *r, bool applied)
 	}
 	cli_table_print(t, stdout);
 	if (applied)
-		printf("Dropped the records at %lld offsets. Damaged segments are kept as *.log.damaged. "
+		printf("Dropped up to %lld record%s. Damaged segments are kept as *.log.damaged. "
 		       "Start the broker.\n",
-		       lost_offsets(r));
+		       lost_offsets(r), lost_offsets(r) == 1 ? "" : "s");
 	else
-		printf("--apply would drop the records at these %lld offsets and keep all other records. "
+		printf("--apply would drop these offsets (up to %lld record%s) and keep all other records. "
 		       "Nothing was changed.\n",
-		       lost_offsets(r));
+		       lost_offsets(r), lost_offsets(r) == 1 ? "" : "s");
 }
 
 int log_repair_command(const struct cli *c, const char *directory)

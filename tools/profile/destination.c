@@ -105,11 +105,14 @@ static bool add_listener(struct client_config *config, const char *cluster, cons
 	bool is_plain = strcmp(listener, "bootstrapBrokerString") == 0;
 
 	if (!record_get(strings, listener)) {
+		char hint[320];
+
+		(void)snprintf(hint, sizeof hint, "`moldau clusters describe %.200s` shows its listeners.", cluster);
 		cli_error("the cluster has no listener for these credentials", cluster,
 			  record_get(strings, "bootstrapBrokerStringSaslScram") && !sasl ?
 				  "The cluster uses SCRAM: give -X sasl.username=NAME -X sasl.password=SECRET, or "
 				  "use a profile." :
-				  "`moldau clusters describe` shows its listeners.");
+				  hint);
 		return false;
 	}
 	set_property(config, "bootstrap.servers", record_text(strings, listener));

@@ -43,7 +43,7 @@ static void check_is_same_host(const struct local_host *host)
 
 	if (is_same_cluster && present.self->node == host->self->node)
 		return;
-	const char *archive = "a cluster that another `moldau hosts init` has made";
+	const char *archive = "a cluster that another `moldau hosts init` created";
 
 	if (is_same_cluster)
 		archive = hosts_format("host %d", host->self->node);

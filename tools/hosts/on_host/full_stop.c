@@ -23,7 +23,8 @@ void full_stop_refuse_old_daemons(void)
 
 	if (version)
 		hosts_fail(CLI_FAILED, hosts_format("this host runs release %s, so nothing was changed", version),
-			   "A rolling restart needs " HOSTS_PREVIOUS_RELEASE " or later.", HOSTS_FULL_STOP_ADVICE);
+			   "A rolling restart needs " HOSTS_PREVIOUS_RELEASE " or later.",
+			   hosts_format(HOSTS_FULL_STOP_ADVICE, "DIR"));
 }
 
 static int print_state(const struct local_host *host, const char *state)

@@ -245,7 +245,7 @@ static _Noreturn void go_back_without_restart(void)
 	hosts_fail(CLI_FAILED, "this host's previous configuration is restored, but the host is not "
 			       "restarted while another host is down",
 		   NULL,
-		   "Bring that host back, and then run `moldau hosts apply`.");
+		   "Bring that host back, and then run `moldau hosts apply DIR`.");
 }
 
 int hosts_rollback(const struct cli *c)

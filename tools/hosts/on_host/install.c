@@ -140,7 +140,8 @@ static const char *merge_settings(const struct installation *in, enum service se
 	if (conflicts && !cli_has(in->host.cli, "force"))
 		hosts_fail(
 			CLI_FAILED, hosts_format("%s was edited here, and the archive changes the same settings", path),
-			conflicts, "Make both places agree, or add --overwrite NAME to take the archive's value.");
+			conflicts,
+			"Edit one side to match the other, or add --overwrite NAME to take the archive's value.");
 	return merged;
 }
 

@@ -269,7 +269,7 @@ static void continue_wait(const struct local_host *host, struct wait *wait, enum
 		wait->checked_ms = now;
 	}
 	if (now - wait->start_ms >= wait->limit_ms) {
-		cli_error(hosts_format("still waiting after %lld s until %s", waited_s, what),
+		cli_error(hosts_format("timed out after %lld s of waiting until %s", waited_s, what),
 			  "The daemons keep running. `moldau health` shows what they are waiting for.", NULL);
 		service_show_log(service);
 		hosts_exit(CLI_FAILED);
@@ -312,7 +312,7 @@ static void await_ready(const struct local_host *host, enum service service)
 	struct wait wait = begin_wait(host);
 
 	if (service == SERVICE_QUORUM)
-		what = "the quorum node votes and has a leader";
+		what = "the quorum node is a voter and knows the leader";
 	while (!host_probe_page(metrics, "/ready"))
 		continue_wait(host, &wait, service, what);
 }

@@ -95,7 +95,7 @@ void volume_check_origin(const struct local_host *host, const char *files, const
 		hosts_fail(CLI_FAILED, "this machine contains data, and no quorum is available to confirm "
 				       "that the data belongs to this cluster",
 			   "Nothing was changed.",
-			   "If it is this host's old volume, run `moldau hosts apply` with --old-volume.");
+			   "If it is this host's old volume, run `moldau hosts apply DIR --old-volume`.");
 }
 
 /* Only the former user's files change, and no link is followed. The directory is last, so a second run finishes. */

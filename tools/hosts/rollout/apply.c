@@ -93,10 +93,10 @@ static void check_hosts_match(const struct application *a)
 	const struct directory *d = &a->d;
 
 	if (a->survey->newest && strcmp(a->survey->newest->id, d->inventory->id) != 0)
-		hosts_fail(CLI_FAILED, "the hosts belong to a cluster that another `moldau hosts init` has made",
+		hosts_fail(CLI_FAILED, "the hosts belong to a cluster that another `moldau hosts init` created",
 			   NULL,
-			   "`moldau hosts pull` creates a directory for that cluster. Or see \"Starting "
-			   "over\" in moldau-hosts(1).");
+			   "`moldau hosts pull NEW-DIR HOST` creates a directory for that cluster. "
+			   "To discard that cluster instead, see \"Starting over\" in moldau-hosts(1).");
 	if (!survey_is_covered_by(a->survey, d->inventory))
 		hosts_fail(CLI_FAILED, "this directory lacks changes that were made from another copy of it",
 			   "No host was changed.",
@@ -303,7 +303,7 @@ static void protect_working_host(const struct directory *d, const struct invento
 	if (rollout_check_host(d, next, CHECK_RECORD) && !rollout_check_host(d, suspect, CHECK_RECORD))
 		hosts_fail(CLI_FAILED, hosts_format("the change stopped at host %d", suspect->node),
 			   "A test record cannot be written through that host, although it can through another host.",
-			   "Repair it first. To continue without that host, name each other host with --host.");
+			   "Repair the host first. To continue without that host, name each other host with --host.");
 }
 
 static void change_host(struct application *a, struct target *t, const char *done)

@@ -82,7 +82,7 @@ void offline_restart_hosts(const struct directory *d, const struct inventory_hos
 			hosts_say(d->cli, "%s host %d.", rounds[round].progress, hosts[i]->node);
 			if (!run_on_host(d, hosts[i], rounds[round].arguments))
 				hosts_fail(CLI_FAILED,
-					   hosts_format("the restart has failed at host %d", hosts[i]->node),
+					   hosts_format("the restart failed at host %d", hosts[i]->node),
 					   "The cluster may be down. Its data is intact.",
 					   "Fix the problem reported above, and run this command again.");
 		}

@@ -297,7 +297,7 @@ const char *outcome_compare_releases(const struct directory *d, const struct sur
 		const char *release = outcome_get_release(survey, host);
 
 		if (!release)
-			release = "an unknown one";
+			release = "an unknown release";
 		installed = hosts_enumerate(installed, hosts_format("host %d has %s", host->node, release));
 	}
 	return hosts_format("%s (%s); install one release on all hosts, and run `moldau hosts apply %s`", behind,
