@@ -265,7 +265,7 @@ def test_empty_volumes_found_no_new_quorum(site, cluster, load):
         for pod, directory in zip(pods, directories, strict=True):
             pod.signal(signal.SIGKILL)
             directory.rename(f"{directory}.away")
-    site.wait("a node refuses", lambda: any("No new quorum is founded" in pod.log.read_text() for pod in pods))
+    site.wait("a node refuses", lambda: any("No new quorum is formed" in pod.log.read_text() for pod in pods))
     with site.machines.lock:
         for pod in (pod for pod in site.machines.pods.values() if "-quorum-" in pod.name):
             pod.signal(signal.SIGKILL)

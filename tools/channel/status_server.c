@@ -38,7 +38,7 @@ static const struct {
 	{ "freshness_ms", "data_freshness_seconds", "gauge", "For how long the oldest of them has waited.", 1000 },
 	{ "rows", "rows_total", "counter", "Records that were delivered.", 1 },
 	{ "dead_letters", "dead_letters_total", "counter", "Records that could not be converted.", 1 },
-	{ "redelivered", "redelivered_total", "counter", "Dead letters that have become rows later.", 1 },
+	{ "redelivered", "redelivered_total", "counter", "Dead letters that were redelivered as rows.", 1 },
 	{ "missed_offsets", "missed_offsets_total", "counter", "Offsets that could not be read.", 1 },
 	{ "commits", "commits_total", "counter", "Commits.", 1 },
 	{ "bytes_in", "bytes_in_total", "counter", "Bytes of the batches that were fetched.", 1 },

@@ -123,7 +123,7 @@ static void add_shutdown_status(struct builder *b, struct str member)
 
 	text_add(&detail, "Member ");
 	wording_name(&detail, member);
-	text_add(&detail, " had a fatal error, and has asked the whole application to shut down.");
+	text_add(&detail, " had a fatal error, and has asked the entire application to shut down.");
 	add_status(b, STREAMS_SHUTDOWN_APPLICATION, text_of(&detail));
 }
 

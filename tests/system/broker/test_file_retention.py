@@ -51,7 +51,7 @@ def test_a_broker_with_an_old_policy_keeps_records_until_it_is_short_of_space():
     cluster = ReplicatedCluster(brokers=2, settings=SETTINGS)
     cluster.brokers[2].settings["log.cleanup.policy"] = "compact"
     cluster.start()
-    wait_for_warning(cluster, "broker 2 has another log.cleanup.policy")
+    wait_for_warning(cluster, "broker 2 has a different log.cleanup.policy")
     cluster.brokers[2].stop()
     line = "x" * 500_000 + "\n"
     for topic, configs in ("kept", {}), ("own", {"cleanup.policy": "delete"}):

@@ -133,7 +133,7 @@ def test_records_are_deleted_only_with_the_topics_name(shop, name, change, words
 
 
 @pytest.mark.parametrize("part, words", [
-    ("topics: {wide: {replication-factor: 9}}", "-:3: the cluster refuses the change of wide"),
+    ("topics: {wide: {replication-factor: 9}}", "-:3: the cluster refused the change to wide"),
     ("topics: {fixed: {partitions: 1}}", "cannot be reduced"),
     ("topics: {fixed: {replication-factor: 2}}", "replication factor 1, not 2"),
     ("topics: {fixed: {config: {retention.sm: 1}}}", '-:3: unknown topic setting "retention.sm"; did you mean'),

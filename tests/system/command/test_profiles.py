@@ -139,7 +139,7 @@ def complete_names(plane):
     assert complete("groups", "reset", "g", "--cluster", "shop", "-t", "") == ["orders"]
     assert complete("topics", "list", "--int") == ["--internal"] and complete("topics", "create", "--int") == []
     for command in complete(""):
-        if "what to do?" in (usage := plane.run(f"{BUILD}/moldau", command, "--", "").stderr):
+        if "unknown command" in (usage := plane.run(f"{BUILD}/moldau", command, "--", "").stderr):
             verbs = {line.split()[2] for line in usage.splitlines()[1:]}
             assert set(complete(command, "")) == verbs, command
     os.environ.update(plane.env, PATH=f"{BUILD}:{os.environ['PATH']}", HOME=os.path.abspath("home"))

@@ -103,8 +103,8 @@ def test_records_are_formatted(cluster):
     [
         ("consume t -f %z", "unknown conversion"),
         ("consume t --match-value (", "regular expression"),
-        ("consume t --from 2026-02-30", "is a time"),
-        ("consume t --from 1790000000", "is a time"),
+        ("consume t --from 2026-02-30", "must be a time"),
+        ("consume t --from 1790000000", "must be a time"),
         ("consume t -g g --last 1", "groups reset"),
         ("consume t:x", "a partition must be a number"),
         ("consume t --isolation maybe", "committed or uncommitted"),

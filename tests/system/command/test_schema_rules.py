@@ -181,7 +181,7 @@ def test_a_well_known_file_can_be_registered(process):
     ("PROTOBUF", PROTO3 + "message M { int32 a = 1; int32 b = 1; }", "M.b: Field number 1 has already been used"),
     ("PROTOBUF", PROTO3 + 'import "n.proto"; message M { N n = 1; }', "These imports were not found: n.proto"),
     ("PROTOBUF", "messageé", "line 1"),
-    ("XML", "<a/>", "none of AVRO, PROTOBUF and JSON"),
+    ("XML", "<a/>", "is not AVRO, PROTOBUF or JSON"),
     ("JSON", {"title": "x" * 2**20}, "the limit is 1048576"),
     ("JSON", '{"not":' * 201 + "true" + "}" * 201, "nested more than 200 levels"),
     ("PROTOBUF", "message M {" * 50_000, "nested more than 200 levels"),

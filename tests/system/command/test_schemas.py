@@ -182,7 +182,7 @@ def test_a_bad_record_or_schema_costs_one_row(cluster, mock):
         (framed(endless, b""), "nested more than"),
         (framed(nulls, b"\xfe" + b"\xff" * 7 + b"\x3f"), "larger than 32 MiB"),
         (framed(mock.ids["proto"], b"\x02\x08"), "name no message"),
-        (framed(mock.ids["proto"], b"\0\x0a\x09"), "no valid shop.Customer"),
+        (framed(mock.ids["proto"], b"\0\x0a\x09"), "not a valid shop.Customer"),
         (framed(mock.ids["json"], b"{"), "not JSON"),
     ]
     good = framed(mock.ids["avro"], AVRO_BYTES)

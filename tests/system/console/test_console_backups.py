@@ -60,7 +60,7 @@ def test_a_topic_is_deleted_restored_and_taken_back():
         browser.click("Restore orders")
         browser.see("2 records in 1 partition", "dialog")
         browser.submit("Restore")
-        browser.see("with 2 records", ".restores")
+        browser.see("with up to 2 records", ".restores")
         assert read(shop) == "one\ntwo\n"
 
         wait_backed_up(shop)

@@ -146,7 +146,7 @@ def test_the_command_starts_at_a_sinks_group_on_a_secured_cluster_and_delivers_l
         assert count_rows(lake, "sales.orders") == 1
         letters = lake.objects()
         register(plane, "orders-later", ORDER | {"description": "later"})
-        assert channels("redeliver", "lake") == "1 of 2 dead letters are rows now, and 1 are not\n"
+        assert channels("redeliver", "lake") == "dead letters: 1 of 2 redelivered, 1 remaining\n"
         assert count_rows(lake, "sales.orders") == 2
         for url in lake.objects():
             if "/_dead_letters/" in url and url not in letters:

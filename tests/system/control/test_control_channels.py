@@ -176,7 +176,7 @@ def check_invalid_requests(cluster):
     table = "icebergDestinationConfiguration.destinationTableList.0"
     raw = {**iceberg, "topicConfigurationList": topic_list(cluster, "orders", "JSON")}
     for body, path, value, status, text in [
-        (s3, "channelName", "a/b", 400, "channelName may have"),
+        (s3, "channelName", "a/b", 400, "channelName may contain only"),
         (s3, "channelName", "a\nb=c", 400, "printable"),
         (s3, "icebergDestinationConfiguration", iceberg["icebergDestinationConfiguration"], 400, "Give either"),
         (s3, "topicConfigurationList", topic_list(cluster, "missing", "JSON"), 404, "does not exist"),
@@ -207,7 +207,7 @@ def check_invalid_requests(cluster):
         (iceberg, "moldau.catalog", {"url": OWN, "tableLocation": "/etc"}, 400, "tableLocation must be"),
         (iceberg, "moldau.catalog", {"url": OWN, "tableLocation": "s3://lake/tier/cold/t"}, 400, "Tiered storage"),
         (iceberg, "icebergDestinationConfiguration.appendOnly", False, 400, "not supported"),
-        (iceberg, f"{table}.destinationTableName", "../x", 400, "destinationTableName may have"),
+        (iceberg, f"{table}.destinationTableName", "../x", 400, "destinationTableName may contain only"),
     ]:
         assert is_refused(post(cluster, changed(body, path, value)), status, text)
 

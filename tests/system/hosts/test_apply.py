@@ -300,7 +300,7 @@ def test_a_new_password_reaches_the_archives_and_a_colleague_who_does_as_she_is_
     assert as_colleague("profile", "set", "shop", "--unset", "moldau.login.location").returncode == 0
     moldau("hosts", "reset-admin", "shop")
     assert "moldau hosts pull hers" in as_colleague("hosts", "apply", "hers").stderr
-    assert "Copy admin.properties here" in as_colleague("hosts", "pull", "hers").stdout
+    assert "Copy admin.properties to hers" in as_colleague("hosts", "pull", "hers").stdout
     shutil.copy("shop/admin.properties", "hers")
     assert as_colleague("users", "list", "--profile", "shop").returncode == 0
 

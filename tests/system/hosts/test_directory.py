@@ -308,7 +308,7 @@ def test_release_0_6_0_would_refuse_the_directory_and_take_the_archives():
     assert json.loads(archived(1, "host.json"))["format"] == 1
 
 
-@pytest.mark.parametrize(("setting", "message"), [("quorum.tls", "no TLS"), ("super.users", "no super user")])
+@pytest.mark.parametrize(("setting", "message"), [("quorum.tls", "does not use TLS"), ("super.users", "no super user")])
 def test_a_rotation_that_could_not_secure_the_cluster_does_not_begin(setting, message):
     hosts("init", "shop", *HOSTS)
     path = Path("shop/host-1/broker.conf")

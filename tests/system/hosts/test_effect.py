@@ -105,5 +105,5 @@ def test_ssh_is_remembered_may_greet_and_is_not_enough_without_the_clients_port(
     assert [host.daemons() for host in hosts] == daemons
     assert "-o ServerAliveInterval=5 -o ConnectTimeout=7 me@10.0.0.3" in Path("calls").read_text()
     Path("ssh").unlink()
-    assert "so this uses: ssh root@10.0.0.1" in apply("--host", "1").stderr
+    assert "is used instead: ssh root@10.0.0.1" in apply("--host", "1").stderr
     world.check_logs()

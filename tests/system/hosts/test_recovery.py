@@ -94,7 +94,7 @@ def test_a_failure_does_not_bring_back_the_files_from_before_a_change_that_was_i
     for host in hosts[1:]:
         host.power_off()
     hosts[0].run("MOLDAU_START_WAITS=no /etc/init.d/moldau-quorum restart")
-    assert "still waiting" in hosts[0].install("shop/host-1.tar", "--timeout", "3", check=False).stderr
+    assert "timed out after" in hosts[0].install("shop/host-1.tar", "--timeout", "3", check=False).stderr
     assert "log.retention.ms=999999999999" in settings(hosts[0])
 
 

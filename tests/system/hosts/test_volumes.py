@@ -57,7 +57,7 @@ def test_new_machines_serve_from_the_old_volumes_and_from_no_other():
 
     for host in hosts[:2]:
         replace_machine(world, host, keeps_volume=True)
-    assert "with --old-volume" in refusal()
+    assert "apply DIR --old-volume" in refusal()
     moldau("hosts", "apply", "shop", "--old-volume")
     check_records()
     world.check_logs()

@@ -91,7 +91,7 @@ def test_each_item_has_a_fate_and_a_promotion_needs_a_confirmation_for_a_topic_t
 
     refused = mirror.command("promote", check=False)
     assert refused.returncode == 1 and "--accept-not-carried-over" in refused.stderr
-    assert "It is 3600000 at the source, and 900000 here" in refused.stderr
+    assert "The value is 3600000 at the source, and 900000 here" in refused.stderr
     assert mirror.describe()["promotion"] is None
 
     target.moldau("topics", "alter", "orders", "--config", "flush.messages=7")

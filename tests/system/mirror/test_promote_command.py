@@ -181,7 +181,7 @@ def test_a_share_group_goes_on_at_its_start_offset(source, target, mirror):
     assert txnwire.first_error(altered) == 0
     mirror.create(source)
     lines = mirror.command("promote").stderr.splitlines()
-    assert all("It was written to" in line or "the others lag by" in line for line in lines), lines
+    assert all("The topic was written to" in line or "the others lag by" in line for line in lines), lines
     with Connection(target.bootstrap) as c:
         found = c.call("DescribeShareGroupOffsets", 0, groups=[{"group_id": topic, "topics": None}])
     assert found["groups"][0]["topics"][0]["partitions"][0]["start_offset"] == 4
@@ -208,7 +208,7 @@ def test_a_producer_that_writes_seldom_is_named_before_and_after_the_promotion(s
     mirror.wait_copied(seldom, 2)
     status, recent = find("recent_record")
     assert status == 0 and list(recent) == [seldom] and any(f" {n} minutes ago" in recent[seldom] for n in (5, 6, 7))
-    assert f"warning: {seldom}: It was written to" in mirror.command("promote").stderr
+    assert f"warning: {seldom}: The topic was written to" in mirror.command("promote").stderr
 
     fill(target, seldom, VALUES)
     assert find("left_behind") == (0, {}) and not is_reported()

@@ -160,7 +160,7 @@ def test_a_log_cut_below_its_snapshot_and_a_wrong_disk_are_refused(quorum):
         f.truncate(1500)
     quorum.start()
     assert quorum.proc.wait(10) == 1
-    assert "what was acknowledged after it is lost" in quorum.text()
+    assert "so acknowledged entries are lost" in quorum.text()
 
 
 def test_foreign_folder_is_refused_naming_both(quorum):

@@ -183,9 +183,9 @@ def test_a_plain_quorum_tells_those_who_want_tls(authority):
     assert r.returncode == 0 and json.loads(r.stdout)["certificate"] == authority.files("operator")[0], r
     st, out = moldau(q, authority.files("operator"), "status")
     assert st == 3 and "closed the connection during the handshake" in out, out
-    refused(q.nodes[1], "a client wants TLS, and this node has no certificate")
+    refused(q.nodes[1], "a client uses TLS, but this node has no certificate")
     x = q.add(2, "--join", q.nodes[1].peer_address, *authority_options(authority, "2"))
-    refused(q.nodes[1], "a peer wants TLS, and this node has no certificate")
+    refused(q.nodes[1], "a peer uses TLS, but this node has no certificate")
     x.stop()
     q.finish()
 

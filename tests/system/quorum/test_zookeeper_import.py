@@ -373,9 +373,9 @@ def test_files_that_are_not_whole(killed, copy, folder):
     served(folder + "/b", tree)
     # alone: not one that was written under load, unless nothing came in between
     r = do_import(name + ".gz", folder + "/c")
-    assert "0 transactions of 0 logs" in r.stdout or "newer than the last transaction" in r.stderr, r
+    assert "0 transactions from 0 logs" in r.stdout or "newer than the last transaction" in r.stderr, r
     r = do_import(newest(killed[0][:-2] + "again", "snapshot"), folder + "/d")
-    said(r, "0 transactions of 0 logs")
+    said(r, "0 transactions from 0 logs")
     assert "DIFFERENT" not in r.stdout, r.stdout
     served(folder + "/d", tree)
 
@@ -387,7 +387,7 @@ def test_the_digest_of_a_lone_snapshot_is_compared(copy, folder):
         os.unlink(name)
     Theirs(copy).kill()
     r = do_import(newest(copy, "snapshot"), folder + "/data")
-    said(r, "0 transactions of 0 logs")
+    said(r, "0 transactions from 0 logs")
     said(r, "ZooKeeper's own: the same")
 
 
@@ -546,7 +546,7 @@ def test_what_is_refused(killed, copy, folder):
         f.write(f"dataDir={copy}\nclientPort={free_port()}\nadmin.enableServer=false\n")
     # beside a zoo.cfg: neither overlooked nor taken over unasked
     r = subprocess.run([QUORUM, "--zookeeper-config", cfg], capture_output=True, text=True, timeout=scaled(30))
-    assert r.returncode == 3 and "holds a ZooKeeper's data" in r.stderr and f"--import-zookeeper {copy}" in r.stderr, r.stderr
+    assert r.returncode == 3 and "holds ZooKeeper data" in r.stderr and f"--import-zookeeper {copy}" in r.stderr, r.stderr
     r = subprocess.run([QUORUM, "--zookeeper-config", cfg, "--import-zookeeper", copy, "--zookeeper-nodes-max", "5"],
                        capture_output=True, text=True, timeout=scaled(30))
     assert r.returncode == 1 and "zookeeper-nodes-max=5" in r.stderr, r.stderr

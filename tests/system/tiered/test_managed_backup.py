@@ -294,7 +294,7 @@ def test_an_old_state_does_not_purge_what_a_cluster_that_it_lacks_uses():
         restore(plane, "before-backups.json")
         clusters(plane, "delete", "shop")
         restore(plane, "state.json")
-        assert "may use it" in failure(plane, "delete-backup", "shop")
+        assert "may still use the backup" in failure(plane, "delete-backup", "shop")
         assert listed(plane) == [("shop", "KEPT")]
         assert clusters(plane, "restore", "shop", "--dry-run")["topics"][0]["name"] == "orders"
         plane.stop()

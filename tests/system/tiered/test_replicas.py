@@ -124,7 +124,7 @@ def test_a_quorum_from_an_old_copy_finds_the_newer_objects(tiered):
         topic.assert_whole()
         cluster.moldau("tier", "take-over")
         assert topic.objects(".segment") == segments
-    assert broker.log().count("tier was rebuilt") == 2
+    assert broker.log().count("catalog was rebuilt") == 2
     topic.produce(150).wait_offloaded().assert_whole()
 
 

@@ -163,7 +163,7 @@ Test(decoder, with_a_subject_a_record_is_decoded_by_the_schema_that_it_names)
 	expect_text(bed_decode(bed_frame(other, DATA("\2\4"))), "{'id':1,'tax':2}");
 	while ((unknown = bed_decode(bed_frame(99, DATA("\2\4"))))[0] == '?')
 		usleep(100000);
-	expect_text(unknown, "! the registry has no schema 99, or not its references");
+	expect_text(unknown, "! the registry lacks schema 99, or one of its references");
 }
 
 Test(decoder, with_a_subject_avro_may_only_look_as_if_it_had_a_frame)
@@ -242,7 +242,7 @@ Test(decoder, a_failing_registry_gives_no_reason)
 		bed.body = failures[i].body;
 		bed.status = failures[i].status;
 		cr_expect(bed_decode(bed_frame(1, DATA("\2")))[0] == '?', "%zu", i);
-		cr_expect(!strstr(bed.why, "has no schema 1"), "%zu is taken for a denial", i);
+		cr_expect(!strstr(bed.why, "lacks schema 1"), "%zu is taken for a denial", i);
 		cr_expect(read_first_columns() == E_AGAIN, "%zu", i);
 	}
 }
@@ -251,13 +251,13 @@ Test(decoder, a_denied_id_is_a_reason_only_after_a_while)
 {
 	const struct bytes guid = DATA("\1" "0123456789abcdef");
 
-	expect_text(bed_decode(bed_frame(1, DATA("\2"))), "? the registry has no schema 1, or not its references");
+	expect_text(bed_decode(bed_frame(1, DATA("\2"))), "? the registry lacks schema 1, or one of its references");
 	bed_register("AVRO", ORDER);
 	expect_text(bed_decode(bed_frame(1, DATA("\2"))), "{'id':1}");
 	expect_text(decode_with_header(guid, DATA("\2")), "?");
 	while (bed_decode(bed_frame(2, DATA("\2")))[0] == '?')
 		usleep(100000);
-	expect_text(bed_decode(bed_frame(2, DATA(""))), "! the registry has no schema 2, or not its references");
+	expect_text(bed_decode(bed_frame(2, DATA(""))), "! the registry lacks schema 2, or one of its references");
 	cr_expect(bed_decode(bed_frame(2000000000, DATA("")))[0] == '!');
 	cr_expect(decode_with_header(guid, DATA("\2"))[0] == '!');
 }

@@ -119,7 +119,7 @@ Test(rows, protobuf)
 		  BYTES("\0"), "a:long b:decimal(20, 0) c:int e:string s:string y:binary", "{'a':0,'b':0,'e':'Z'}" },
 		{ NULL, BYTES("\0\x10\xff\xff\xff\xff\xff\xff\xff\xff\xff\1\x18\0\x20\7\x2a\0\x78\1"), NULL,
 		  "{'a':0,'b':'0x0000000000000000ffffffffffffffff','c':0,'e':'7','s':''}" },
-		{ NULL, BYTES("\0\x2a\5"), NULL, "! it is no valid M" },
+		{ NULL, BYTES("\0\x2a\5"), NULL, "! it is not a valid M" },
 		{ NULL, BYTES("\2\2"), NULL, "! its indexes name no message of the schema" },
 		{ PROTO("message A { int32 a = 1; } message B { message C { bool c = 1; } }"), BYTES("\4\2\0\x08\1"),
 		  "c:boolean", "{'c':true}" },
