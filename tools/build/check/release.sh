@@ -1,7 +1,7 @@
 # Runs the parts of ./check --release, and remembers which of them the commit has passed.
 
 run_release_part() {	# run_release_part NAME
-	[ "$1" != "$idle_part" ] || finish_background
+	[ "$1" != "$idle_part" ] || finish_lanes
 	failed_before=$failed
 	run_part release "$1"
 	[ $failed != "$failed_before" ] || : >"$logs/$1.part-passed"
@@ -15,39 +15,48 @@ judge_release() {
 	fi
 }
 
-# Most parts start servers and then mainly wait. These only compute, so they run at the lowest priority on the CPU time
-# that the others leave. Their output is shown when they have ended.
-background_parts="simulators mutants"
-idle_part=regress		# it measures, so it waits until they have ended
+# One after the other, the parts would take too long, although most of them mainly wait for servers. So two more lanes
+# run in the background. The output of a lane is shown when it has ended.
+computing_parts="simulators mutants"		# at the lowest priority, on the CPU time that the others leave
+client_parts="steady clients registry tools"
+idle_part=regress				# it measures, so it waits until the lanes have ended
 
-is_background_part() {	# is_background_part NAME
-	case " $background_parts " in *" $1 "*) ;; *) return 1 ;; esac
+is_among() {	# is_among NAME LIST
+	case " $2 " in *" $1 "*) ;; *) return 1 ;; esac
 }
-start_background() {	# start_background NAME...
-	rm -f "$logs/background.counts"
-	echo "Running in the background: $*. Progress is in $logs/background.log."
+start_lane() {	# start_lane LANE NICENESS LIST: those parts of the list that were asked for
+	lane_parts=$(for part in $parts; do ! is_among "$part" "$3" || printf ' %s' "$part"; done)
+	[ -n "$lane_parts" ] || return 0
+	rm -f "$logs/$1.counts"
+	: >"$logs/$1.log"
+	echo "Running in the background:$lane_parts. Progress is in $logs/$1.log."
 	(
 		read -r pid _ </proc/self/stat
-		renice -n 19 -p "$pid" >/dev/null
+		renice -n "$2" -p "$pid" >/dev/null
 		passed=0 failed=0 skipped=0 repeated=0
-		for part in "$@"; do run_release_part "$part"; done
-		echo "$passed $failed $skipped $repeated" >"$logs/background.counts"
-	) >"$logs/background.log" 2>&1 & background=$!
+		for part in $lane_parts; do run_release_part "$part"; done
+		echo "$passed $failed $skipped $repeated" >"$logs/$1.counts"
+	) >>"$logs/$1.log" 2>&1 &
+	lanes="$lanes $1:$!"
 }
-# A background job that has left no counts is a failure.
-finish_background() {
-	[ -n "$background" ] || return 0
-	tail -n +1 -f --pid "$background" "$logs/background.log"
-	wait "$background"
-	background=''
-	add_counts $(cat "$logs/background.counts" || echo 0 1 0 0)
-}
-run_release() {	# run_release NAME...
-	computing=$(for part in "$@"; do ! is_background_part "$part" || printf '%s ' "$part"; done)
-	[ -z "$computing" ] || start_background $computing
-	for part in "$@"; do
-		is_background_part "$part" || run_release_part "$part"
+# A lane that has left no counts is a failure.
+finish_lanes() {
+	for lane in $lanes; do
+		tail -n +1 -f --pid "${lane#*:}" "$logs/${lane%:*}.log"
+		wait "${lane#*:}"
+		lanes=${lanes#" $lane"}
+		add_counts $(cat "$logs/${lane%:*}.counts" || echo 0 1 0 0)
 	done
-	finish_background
+}
+kill_lanes() {
+	for lane in $lanes; do kill_tree "${lane#*:}" >/dev/null 2>&1; done
+}
+run_release() {
+	start_lane clients 0 "$client_parts"
+	start_lane computing 19 "$computing_parts"
+	for part in $parts; do
+		is_among "$part" "$client_parts $computing_parts" || run_release_part "$part"
+	done
+	finish_lanes
 	judge_release
 }
