@@ -37,7 +37,8 @@ void help_print_overview(const struct command_group *groups, FILE *to)
 			print_verb_names(*command, to);
 		}
 	}
-	(void)fputs("\nFor options and examples, run \"moldau COMMAND [SUBCOMMAND] --help\". See also \"man moldau\".\n",
+	(void)fputs("\nFor options and examples, run \"moldau COMMAND [SUBCOMMAND] --help\". "
+		    "See also \"man moldau\".\n",
 		    to);
 }
 

@@ -190,8 +190,8 @@ int security_preflight(const struct conf *conf, void (*on_warning)(void *ctx, co
 			 "the store's credentials");
 	if (rc == OK && settings->secured && !conf_is_set(conf, "quorum.tls.certificate"))
 		on_warning(NULL,
-			   "the connection to the quorum does not use TLS: anyone whom the quorum admits can read credentials "
-			   "and change ACLs; set quorum.tls.certificate, quorum.tls.key and quorum.tls.ca");
+			   "the connection to the quorum does not use TLS: anyone whom the quorum admits can read "
+			   "credentials and change ACLs; set quorum.tls.certificate, quorum.tls.key and quorum.tls.ca");
 	security_settings_release(settings);
 	mem_free(settings);
 	return rc;

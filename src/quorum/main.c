@@ -238,7 +238,8 @@ static bool load_file(const char *path, char *why)
 			end--;
 		ok = set(p, (size_t)(end - p), value, inner);
 		if (ok && (strcasecmp(arg_set.force, "false") != 0 || arg_set.restore[0])) {	/* each start would */
-			snprintf(inner, WHY, "%.*s is a one-time action: give it on the command line", (int)(end - p), p);
+			snprintf(inner, WHY, "%.*s is a one-time action: give it on the command line", (int)(end - p),
+				 p);
 			ok = false;
 		}
 		if (!ok)
@@ -784,7 +785,8 @@ int main(int argc, char **argv)
 	}
 	int err = one_shot ? once(&settings, only_check, why) : run(&settings, why);
 	if (err < 0)
-		log_os("quorum", LOG_OS_ERROR, settings.force ? "cannot force a new quorum" : imports() ? "cannot import" :
+		log_os("quorum", LOG_OS_ERROR, settings.force ? "cannot force a new quorum" :
+		       imports() ? "cannot import" :
 		       one_shot ? "cannot restore" : "cannot start", why, NULL);
 	return err < 0 ? 1 : err;
 }

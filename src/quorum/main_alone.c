@@ -150,7 +150,8 @@ static void say(const struct alone *a, bool only_check)
 			printf("%s%u", sep, a->role.members[i].id);
 			sep = ", ";
 		}
-	puts(a->role.nmembers == 1 ? "" : ") before you start them; they then join this node.\nIf a node's --voters does not "
+	puts(a->role.nmembers == 1 ? "" :
+	     ") before you start them; they then join this node.\nIf a node's --voters does not "
 	     "list this node, start it with --join and this node's peer address instead.");
 }
 

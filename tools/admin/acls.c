@@ -225,7 +225,8 @@ static int read_bindings(struct kc *k, struct bindings *b)
 	b->v = admin_command_alloc(k, BINDINGS_MAX + 1, sizeof *b->v);
 	if (!add_resources(b, acl)) {
 		if (!b->filters || cli_has(b->c, "producer") || cli_has(b->c, "consumer"))
-			return admin_command_usage("name a resource: --topic, --group, --transactional-id or --cluster-resource",
+			return admin_command_usage("name a resource: --topic, --group, --transactional-id or "
+						   "--cluster-resource",
 						   NULL);
 		acl.resource = ACL_ANY;
 		acl.name = STR_NULL;

@@ -247,8 +247,8 @@ static int accept_loss(struct command *x)
 
 	if (point_ms > 0 && !cli_json(x->cli))
 		suggest_line(stdout,
-			     "The last restore point before the loss contains records that are missing from later restore "
-			     "points. `moldau topics restore TOPIC --at %s --as NEW` brings them back.",
+			     "The last restore point before the loss contains records that are missing from later "
+			     "restore points. `moldau topics restore TOPIC --at %s --as NEW` brings them back.",
 			     backup_time(point_ms, time));
 	int status = bring_groups_online(x, &loss, given_up);
 

@@ -275,8 +275,8 @@ bool groups_read_offsets(const char *path, const char *group, struct progress **
 	if (defect && place > 0)
 		(void)snprintf(where, sizeof where, "%.250s, entry %d", path, place);
 	if (defect || *n == 0)
-		cli_error(defect && place > 0 ? where : path, defect ? defect : "the file lists no offsets for this group",
-			  "Nothing was changed.");
+		cli_error(defect && place > 0 ? where : path,
+			  defect ? defect : "the file lists no offsets for this group", "Nothing was changed.");
 	mem_free(text);
 	return !defect && *n > 0;
 }

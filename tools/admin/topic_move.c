@@ -158,7 +158,8 @@ static int check_factor(struct move *move)
 
 	if (status != CLI_OK || move->target.n == move->replicas.n - removing.n)
 		return status;
-	snprintf(detail, sizeof detail, "it is %d now, and would become %d", move->replicas.n - removing.n, move->target.n);
+	snprintf(detail, sizeof detail, "it is %d now, and would become %d", move->replicas.n - removing.n,
+		 move->target.n);
 	cli_error("this move changes the partition's replication factor", detail,
 		  "If you want that, give the new number with --replication-factor.");
 	return CLI_FAILED;

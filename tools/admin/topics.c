@@ -22,8 +22,10 @@
 
 /* options: moldau-topics.1 */
 static const struct cli_option options[] = {
-	{ "partitions", true, "N", "create, add-partitions: total number of partitions (for create, default: the broker's)" },
-	{ "replication-factor", true, "N", "create, move: replicas of each partition (for create, default: the broker's)" },
+	{ "partitions", true, "N",
+	  "create, add-partitions: total number of partitions (for create, default: the broker's)" },
+	{ "replication-factor", true, "N",
+	  "create, move: replicas of each partition (for create, default: the broker's)" },
 	{ "config", true, "NAME=VALUE", "create, alter: a setting of the topic; may be given several times" },
 	{ "reset", true, "NAME", "alter: revert this setting to the broker's default; may be given several times" },
 	{ "if-not-exists", false, NULL, "create: succeed if the topic already exists" },

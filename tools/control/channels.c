@@ -315,7 +315,8 @@ static int ensure_channel(const struct channels_command *cmd, json_t *request, c
 	if (!channels_matches_request(existing, request)) {
 		cli_error("a channel of this name exists with other settings", cmd->name, NULL);
 		suggest_line(stderr,
-			     "  Choose another name, or use `moldau channels update %s` or `moldau channels delete %s`.",
+			     "  Choose another name, or use `moldau channels update %s` "
+			     "or `moldau channels delete %s`.",
 			     cmd->name, cmd->name);
 		return CLI_FAILED;
 	}
@@ -661,7 +662,8 @@ const struct cli_command cmd_channels = {
 	.verbs_n = sizeof verbs / sizeof *verbs,
 	.options = options,
 	.examples =
-		"  moldau channels create orders-lake --cluster shop --topic orders \\\n      --iceberg http://catalog:8181 --table sales.orders\n"
+		"  moldau channels create orders-lake --cluster shop --topic orders \\\n"
+		"      --iceberg http://catalog:8181 --table sales.orders\n"
 		"  moldau channels create archive --cluster shop --topic orders --s3 s3://archive/orders\n"
 		"  moldau channels list --cluster shop\n"
 		"  moldau channels update archive --cluster shop --freshness 300\n"

@@ -662,7 +662,8 @@ static void publish(struct agent *a)
 	if (rc != OK) {			/* it stays dirty */
 		a->m->base.gen = 0;
 		if (a->publish_us == 0)
-			agent_log(a, LOG_ERROR, "metadata cannot be published: this broker's processes see no changes to topics and settings", err_text(rc), a->env->run_dir);
+			agent_log(a, LOG_ERROR, "metadata cannot be published: this broker's processes see no changes "
+						"to topics and settings", err_text(rc), a->env->run_dir);
 		a->publish_us = agent_now_us(a) + REPUBLISH_US;
 		return;
 	}

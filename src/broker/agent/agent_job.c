@@ -406,7 +406,8 @@ static void refuse_elections(struct elect_leaders_response *r, int16_t code, str
 static bool not_done(struct job *j)
 {
 	int16_t code = j->full ? KAFKA_KAFKA_STORAGE_ERROR : KAFKA_REQUEST_TIMED_OUT;
-	struct str why = j->state == JOB_WAITING ? STR("The change was made, but this broker's metadata does not show it yet.") :
+	struct str why = j->state == JOB_WAITING ? STR("The change was made, but this broker's metadata does not show "
+						       "it yet.") :
 			 j->full ? STR("The disk of the metadata quorum is full.") :
 				   STR("The metadata quorum did not confirm the change in time.");
 

@@ -105,8 +105,8 @@ bool agent_check_position(struct agent *a, const struct q_node *eras_node, int64
 		return false;
 	}
 	agent_log(a, LOG_ERROR, "the quorum has an older state than before: it was recreated, or restored from a copy",
-		  NULL, "Once all brokers are running, leaders are elected by comparing the replicas' logs. Replicas of topics that "
-			"the quorum lacks are kept in directories with the suffix -stray.");
+		  NULL, "Once all brokers are running, leaders are elected by comparing the replicas' logs. Replicas "
+			"of topics that the quorum lacks are kept in directories with the suffix -stray.");
 	return true;
 }
 
@@ -169,7 +169,8 @@ static void explain_waiting(struct agent *a)
 					"broker does not join it",
 			  a->env->log_dir,
 			  "If one of the two is a copy, correct quorum.bootstrap. If the quorum was restored from a "
-			  "backup, start this broker with an empty directory; or rebuild the quorum with --force-new-quorum to keep this directory's records and deletions.");
+			  "backup, start this broker with an empty directory; or rebuild the quorum with "
+			  "--force-new-quorum to keep this directory's records and deletions.");
 	}
 }
 

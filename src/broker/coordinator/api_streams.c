@@ -20,7 +20,8 @@ static void refuse_protocol(struct greq *q)
 	wire_init(&wire_streams_group_heartbeat_response, &response);
 	response.error_code = KAFKA_UNSUPPORTED_VERSION;
 	response.error_message =
-		STR("The broker's group.coordinator.rebalance.protocols does not include streams: use group.protocol=classic.");
+		STR("The broker's group.coordinator.rebalance.protocols does not include streams: use "
+		    "group.protocol=classic.");
 	api_answer(q, &response);
 }
 

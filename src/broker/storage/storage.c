@@ -329,8 +329,8 @@ int storage_start(struct role_env *env)
 		if (part_slot_state(env->table, i) == PART_ONLINE) {
 			err = part_slot_check(st->housekeeper.table, i);
 			if (err != OK)
-				storage_say(st, i, "a replica's entry in the partition table is rebuilt from its log files", err,
-					    NULL);
+				storage_say(st, i, "a replica's entry in the partition table is rebuilt from its log "
+						   "files", err, NULL);
 		}
 	image_refresh(st);
 	look_at_all(st);

@@ -60,7 +60,8 @@ static void publish_fullness(struct storage *st, const struct disk_space *space)
 		fullness = kept_bytes > 0 ? VOLUME_KEEPS_ROOM : VOLUME_IS_FULL;
 	atomic_store(bell_word(env->bells, BELL_DISK_FULL), fullness);
 	if (full && !st->full)
-		env->log(env, LOG_ERROR, "the disk of the log directory is full: writes are refused, but reads continue",
+		env->log(env, LOG_ERROR,
+			 "the disk of the log directory is full: writes are refused, but reads continue",
 			 env->log_dir, "Delete topics, shorten retention.ms or retention.bytes, or add space.");
 	else if (!full && st->full)
 		env->log(env, LOG_INFO, "the disk of the log directory has space again", env->log_dir, NULL);

@@ -564,7 +564,8 @@ static void report_stash(struct conn *c)
 		COUNT_LIMIT_UNSENT_RESPONSES, 1, "a connection waits until it has read its responses", NULL
 	};
 	static const struct limit window = {
-		COUNT_LIMIT_PRODUCE_WINDOW, 1, "a connection's next Produce request waits for the responses to earlier ones", NULL
+		COUNT_LIMIT_PRODUCE_WINDOW, 1,
+		"a connection's next Produce request waits for the responses to earlier ones", NULL
 	};
 	struct role_env *env = c->w->env;
 

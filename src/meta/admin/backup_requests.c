@@ -756,7 +756,8 @@ void control_restore_backup(struct control *x, const struct restore_backup_reque
 	} else if (q->step != RESTORE_FINISH) {
 		refuse(ret, KAFKA_INVALID_REQUEST, STR("This broker does not know that step of a restore."));
 	} else if (!x->m->backups) {
-		refuse(ret, KAFKA_REQUEST_TIMED_OUT, STR("This broker has not received the metadata of the restore yet."));
+		refuse(ret, KAFKA_REQUEST_TIMED_OUT,
+		       STR("This broker has not received the metadata of the restore yet."));
 	} else if (state.is_restoring || (q->has_users && !state.has_users)) {
 		state.is_restoring = false;
 		state.has_users = q->has_users;

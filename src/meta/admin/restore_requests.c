@@ -204,7 +204,8 @@ static int16_t plan_take_back(struct control *x, const struct start_restore_requ
 		op->original_id = find_deleted_topic(x, q->name);
 		if (uuid_is_zero(&op->original_id))
 			return refuse(ret_message, KAFKA_TOPIC_ALREADY_EXISTS,
-				      STR("The topic exists. Give a time to roll it back to, or restore it under another name."));
+				      STR("The topic exists. Give a time to roll it back to, or restore it under "
+					  "another name."));
 	}
 	struct str obstacle = find_obstacle_to_take_back(x, present);
 

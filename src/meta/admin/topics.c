@@ -319,7 +319,8 @@ static int16_t plan_configs(struct control *x, const ask_t *t, struct plan *p, s
 	if (together)
 		return together;
 	if (!x->new_mirrors && control_is_registry_topic(x, t->name) && (t->num_partitions > 1 || t->assignments_n > 1))
-		return refuse(msg, KAFKA_INVALID_PARTITIONS, STR("The schema registry's topic must have exactly one partition."));
+		return refuse(msg, KAFKA_INVALID_PARTITIONS,
+			      STR("The schema registry's topic must have exactly one partition."));
 	if (!control_conf_fits(p->kv, p->pairs))
 		return refuse(msg, KAFKA_INVALID_CONFIG, CONTROL_CONF_TOO_LONG);
 	if (str_is(t->name, "__consumer_offsets") && t->configs_n <= 0) {
@@ -597,7 +598,8 @@ static int16_t grow_one(struct control *x, const struct create_partitions_reques
 			      STR("The number of partitions of __transaction_state cannot be changed: open "
 				  "transactions would lose their coordinators."));
 	if (control_is_registry_topic(x, a->name) && !x->new_mirrors)
-		return refuse(msg, KAFKA_INVALID_PARTITIONS, STR("The schema registry's topic must have exactly one partition."));
+		return refuse(msg, KAFKA_INVALID_PARTITIONS,
+			      STR("The schema registry's topic must have exactly one partition."));
 	if (mirror_is_read_only(t->mirror) && !x->new_mirrors)
 		return refuse(msg, KAFKA_POLICY_VIOLATION, STR(MIRROR_READ_ONLY_MESSAGE));
 	if (meta_restore_is_open(&x->m->restore))	/* RESTORE-1: an awaited broker may have these partitions */

@@ -237,7 +237,8 @@ int cert_os_issue(const char *dir, struct cert_wish *w, bool *ret_new_ca, char *
 
 	*ret_new_ca = false;
 	if (!name_ok(w->name)) {
-		snprintf(why, cap, "\"%.100s\" is not a valid name: use letters, digits, '.', '_' and '-', and not \"ca\"",
+		snprintf(why, cap,
+			 "\"%.100s\" is not a valid name: use letters, digits, '.', '_' and '-', and not \"ca\"",
 			 w->name);
 		return E_BAD;
 	}

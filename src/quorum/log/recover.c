@@ -437,7 +437,8 @@ static int load_segment(struct rlog *l, uint64_t first, bool last, const struct 
 		return l->disk->calls->unlink(l->disk, path);
 	}
 	if (err == E_CRC) {
-		snprintf(why, cap, "%s: its header is damaged, and every entry in it was acknowledged: " WAYS_OUT, path);
+		snprintf(why, cap, "%s: its header is damaged, and every entry in it was acknowledged: " WAYS_OUT,
+			 path);
 		err = E_DAMAGED;
 	} else if (err) {
 		snprintf(why, cap, "%s: %s", path, err_text(err));
@@ -520,7 +521,8 @@ static int leave_old(struct rlog *l)
 
 static int check_short(struct rlog *l, const struct rlog_load *load, char *why, size_t cap)
 {
-	snprintf(why, cap, "%s: the log ends with entry %llu, but it had reached %llu, so acknowledged entries are lost: "
+	snprintf(why, cap,
+		 "%s: the log ends with entry %llu, but it had reached %llu, so acknowledged entries are lost: "
 		 WAYS_OUT, l->dir, (unsigned long long)l->last, (unsigned long long)l->sure);
 	l->recovering = has_peers(l, load);
 	if (!l->recovering && !accepted(l))

@@ -589,7 +589,8 @@ int rlog_open(struct rlog *l, struct disk *d, const struct rlog_config *conf, co
 	}
 	err = d->calls->lock(d, conf->dir, &l->lock);
 	if (err) {
-		snprintf(why, why_cap, "%s: %s", conf->dir, err == E_EXIST ? "another process uses this data directory: "
+		snprintf(why, why_cap, "%s: %s", conf->dir,
+			 err == E_EXIST ? "another process uses this data directory: "
 			 "stop it, or give this node its own" : err_text(err));
 		return err;
 	}

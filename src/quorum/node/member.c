@@ -301,7 +301,8 @@ int member_hello(void *user, const struct peer_hello *h, char *why, size_t cap)
 		return E_FOREIGN;
 	}
 	if (!h->empty && n->raft.last > 0 && h->generation != raft_generation(n->raft.term)) {
-		snprintf(why, cap, "--force-new-quorum separated nodes %u and %u: empty the directory of the one that was "
+		snprintf(why, cap,
+			 "--force-new-quorum separated nodes %u and %u: empty the directory of the one that was "
 			 "left out", h->node, n->conf.id);
 		return E_FOREIGN;
 	}

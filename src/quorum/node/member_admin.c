@@ -270,7 +270,8 @@ void member_admin_tick(struct node *n, uint64_t now_ms)
 				continue;
 			}
 			a->err = E_TIMEOUT;
-			snprintf(a->why, sizeof a->why, "not done within %u s; it may still complete, so check the status",
+			snprintf(a->why, sizeof a->why,
+				 "not done within %u s; it may still complete, so check the status",
 				 NODE_ADMIN_MS / 1000);
 		}
 		*at = a->next;

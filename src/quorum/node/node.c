@@ -644,7 +644,8 @@ int node_open(struct disk *d, struct net *net, struct loop *loop, struct clock *
 	n->raft.voted_for = n->log.voted_for;
 	n->raft.recovering = n->log.recovering;
 	if (n->log.repaired)
-		node_log(n, n->log.accepted ? "the log is damaged; lost entries are discarded, as " RLOG_ACCEPT " allows"
+		node_log(n,
+			 n->log.accepted ? "the log is damaged; lost entries are discarded, as " RLOG_ACCEPT " allows"
 			 : "the log is damaged; lost entries are fetched from the other nodes", "%s", n->log.damage);
 	else if (n->log.damage[0])
 		node_log(n, "old log is damaged and set aside; the snapshot covers all of it", "%s", n->log.damage);

@@ -244,7 +244,8 @@ static int one_file(struct disk *d, const struct zk_import *im, struct coord_imp
 
 	if (parse(name ? name + 1 : im->dir, "snapshot", &f))
 		return read_snapshot(d, im, state, im->dir, &f, why);
-	snprintf(why, ZK_IMPORT_WHY, "%.300s is neither a directory that can be read nor a file snapshot.ZXID", im->dir);
+	snprintf(why, ZK_IMPORT_WHY, "%.300s is neither a directory that can be read nor a file snapshot.ZXID",
+		 im->dir);
 	return E_NOENT;
 }
 
@@ -262,7 +263,8 @@ static int both(struct disk *d, struct zk_import *im, struct coord_import *state
 		snprintf(why, ZK_IMPORT_WHY, "%.300s: %s", log_dir, err_text(err));
 	err = err ? err : newest_snapshot(d, im, state, dir, &snaps.snaps, why);
 	if (!err && logs.logs.n == 0) {
-		snprintf(why, ZK_IMPORT_WHY, "%.200s: it contains no ZooKeeper log.* file; set --import-zookeeper-logs, "
+		snprintf(why, ZK_IMPORT_WHY,
+			 "%.200s: it contains no ZooKeeper log.* file; set --import-zookeeper-logs, "
 			 "or name a snapshot file to import only that file", log_dir);
 		err = E_NOENT;
 	}

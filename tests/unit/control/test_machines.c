@@ -131,7 +131,8 @@ Test(machines, health_warns_of_local_volumes_that_cannot_be_copied_in_time)
 	broker_bytes++;
 	cr_assert(is_at_risk(cluster));
 	cr_assert_str_eq(text,
-			 "the machine of broker-1 stores more than the 360 GB that can be copied at 100 MB/s in 3600 s");
+			 "the machine of broker-1 stores more than the 360 GB that can be copied at 100 MB/s "
+			 "in 3600 s");
 	cluster_find_node(cluster, NODE_BROKER, 1)->process.has_local_volume = false;
 	cr_assert_not(is_at_risk(cluster));
 }

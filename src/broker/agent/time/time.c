@@ -223,7 +223,8 @@ void agent_update_time(struct agent *a)
 	time_plan_step(&a->time.plan, &facts);
 	publish(a);
 	if (!waited && a->time.plan.status == TIME_STEPPED)
-		agent_log(a, LOG_WARN, "the clocks have jumped, or the cluster was down: time-based retention is delayed",
+		agent_log(a, LOG_WARN,
+			  "the clocks have jumped, or the cluster was down: time-based retention is delayed",
 			  clocks_describe(time_plan_lag_ms(&a->time.plan), text), "See " WAIT_SETTING ".");
 	if (facts.has_news)
 		announce(a, &facts);

@@ -246,7 +246,8 @@ void reasons_note_tls(const struct conn *c, const char *why)
 	 * distrust the CA. */
 	r.may_be_harmless = strstr(why, "closed the connection") != NULL;
 	SET(r.message, "Its TLS handshake on listener %s failed: %s.", listener_name(c), why);
-	SET(r.advice, "The client needs security.protocol=%s, must trust the cluster's CA, and must use a host name that the broker's certificate lists. Its own certificate, if any, must be from a trusted CA.",
+	SET(r.advice, "The client needs security.protocol=%s, must trust the cluster's CA, and must use a host name "
+		      "that the broker's certificate lists. Its own certificate, if any, must be from a trusted CA.",
 	    listener_protocol(c));
 	struct ledger_refusal *kept = note(c->w, &r);
 
