@@ -129,8 +129,7 @@ static void end_look(struct tier *t, uint64_t pause_us)
 static void log_standing(const struct tier *t)
 {
 	static const char *const messages[] = {
-		[TIER_FOREIGN] = "another copy of this cluster has used the bucket: this cluster no longer "
-				 "writes to it",
+		[TIER_FOREIGN] = "another copy of this cluster has used the bucket: not writing to it",
 		[TIER_UNCLAIMED] = "this broker's bucket lacks the cluster's ownership claim: not writing to it",
 		[TIER_MOVED] = "all brokers have moved since the bucket was claimed: not writing to it",
 	};

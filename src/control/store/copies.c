@@ -562,8 +562,7 @@ static bool may_be_rehearsal(struct reader *r, const json_t *backup, const json_
 static json_t *ask_for_state(struct reader *r, json_t *states, const struct copy_request *request)
 {
 	if (print_states(r, states, request) > 0)
-		snprintf(r->why, CONTROL_WHY_BYTES, "give restore-from-bucket one of the states that the bucket "
-						    "contains "
+		snprintf(r->why, CONTROL_WHY_BYTES, "give restore-from-bucket one of the states in the bucket "
 						    "below " PREFIX ", which are listed above, as " LINEAGE_EXACT "ID");
 	else
 		snprintf(r->why, CONTROL_WHY_BYTES, "the bucket has no copy below " PREFIX);

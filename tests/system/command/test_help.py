@@ -10,7 +10,8 @@ from harness.timing import scaled
 
 
 def moldau(*args):
-    return subprocess.run([os.path.join(BUILD, "moldau"), *args], capture_output=True, text=True, timeout=scaled(60))
+    return subprocess.run([os.path.join(BUILD, "moldau"), *args], capture_output=True, text=True, timeout=scaled(60),
+                          check=False)
 
 
 def list_commands():
@@ -39,7 +40,9 @@ def test_a_subcommands_help_has_only_its_own_options_and_examples():
     text = moldau("hosts", "init", "--help").stdout
     assert re.search(r"^  --zones \S+ +zones to assign", text, re.M) and "--output" in text and "--stop-all" not in text
     assert [line.split()[:3] for line in read_examples(text)] == [["moldau", "hosts", "init"]]
-    assert "--zones" not in moldau("hosts", "--help").stdout
+    overview = moldau("hosts", "--help").stdout
+    assert "--zones" not in overview
+    assert "--provisional" in overview, "the previous release's Ansible role looks for it there"
 
 
 def test_help_has_examples_that_are_understood():

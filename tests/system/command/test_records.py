@@ -155,7 +155,8 @@ def test_aborted_and_open_transactions_are_marked_or_left_out(cluster):
     copy = cluster.moldau(
         "produce", "txn-copy", "-f", "json", stdin="\n".join(map(json.dumps, records(cluster, "txn")))
     )
-    assert "aborted transactions: 2" in copy.stderr and lines(cluster, "consume", "txn-copy", *ALL) == ["b1", "a2", "b2"]
+    assert "aborted transactions: 2" in copy.stderr
+    assert lines(cluster, "consume", "txn-copy", *ALL) == ["b1", "a2", "b2"]
     b.abort_transaction(30)
 
 
@@ -229,7 +230,7 @@ def test_produce_sets_headers_tombstones_and_timestamps(cluster):
 @pytest.mark.parametrize(
     "line, said",
     [
-        ('{"key": "k", "vaule": "x"}', 'no member "vaule"'),
+        ('{"key": "k", "vaule": "x"}', 'unknown record field "vaule"'),
         ('{"key": "k"}', "no value"),
         ("text", "not a JSON object"),
         ('{"value_hex": "0g"}', "pairs of the digits"),

@@ -242,7 +242,7 @@ def test_wrong_options_are_refused_before_anything_is_made():
         ([*dev, "--region", "eu-west-1"], "", "--control-port"),
         ([*control, "--listen", "0.0.0.0:9080", "--allow-http", "false"], "", "needs TLS"),
         ([*control, "--allow-http", "yes"], "", "true or false"),
-        ([*control, "--advertised-host", "moldau"], "", "go together"),
+        ([*control, "--advertised-host", "moldau"], "", "must be set together"),
         ([*control, "--aws-only-options", "ignore"], "", "refuse or store"),
         ([*control, "--access-key-file", "missing"], "", "No such file"),
         ([*control, "--launcher", "kubernetes", "--advertised-host", "a", "--port-range", "1-2"], "", "launcher local"),

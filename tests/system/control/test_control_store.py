@@ -119,7 +119,8 @@ def test_a_lost_store_is_restored_and_manages_the_running_clusters_again():
         assert refusal(plane.msk.create_cluster, **create_request("demo")) == (409, "ConflictException", "clusterName")
         plane.stop()
         text = Path("backup.json").read_text()
-        for bad, fault in ((text[:-9], "incomplete"), ("[]", "no backup"), (text.replace("demo", "Demo"), "damaged"),
+        for bad, fault in ((text[:-9], "incomplete"), ("[]", "not a moldau-control backup"),
+                           (text.replace("demo", "Demo"), "damaged"),
                            (text.replace('"format":1', '"format":2', 1), "newer release")):
             refused = control(plane, "--restore", "-", stdin=bad)
             assert refused.returncode == 1 and fault in refused.stderr, refused.stderr

@@ -174,7 +174,8 @@ def test_the_command_lists_letters_and_sends_each_again_once(cluster, copies):
     cluster.create_topic(f"{name}-retry")
     assert as_json(cluster, "resend", name, "--letter", "0:0", "--to", f"{name}-retry")["sent"] == 1
     assert consume(cluster, f"{name}-retry") == ["k a trace=t"]
-    assert "no such dead-letter record" in cluster.moldau("groups", "resend", name, "--letter", "0:9", check=False).stderr
+    missing = cluster.moldau("groups", "resend", name, "--letter", "0:9", check=False)
+    assert "no such dead-letter record" in missing.stderr
     assert cluster.moldau("groups", "resend", name, "--letter", "9", check=False).returncode == 2
 
 
@@ -242,7 +243,8 @@ def test_the_command_passes_duplicates_and_other_groups_and_stops_at_a_forged_le
     assert producer.flush(60) == 0
     result = cluster.moldau("groups", "resend", "careful", check=False)
     assert result.returncode == 1 and "record 0:3 comes from payments-0, which the group does not read" in result.stderr
-    assert result.stdout == "sent 1 record again; duplicate dead-letter records: 1\n" and consume(cluster, "payments") == []
+    assert result.stdout == "sent 1 record again; duplicate dead-letter records: 1\n"
+    assert consume(cluster, "payments") == []
     cluster.moldau("groups", "reset", "careful.resent", "--topic", "dlq.careful:0", "--to-offset", "4")
     assert as_json(cluster, "resend", "careful")["sent"] == 0
     assert "has no dead-letter topic" in cluster.moldau("groups", "dead-letters", "other", check=False).stderr

@@ -62,7 +62,8 @@ def test_valid_settings_with_which_clients_fail_stay_on_no_host():
     assert "lock the clients out" in hosts[0].install("shop/host-1.tar", check=False).stderr
     for number, text in enumerate(before, 1):
         Path(f"shop/host-{number}/broker.conf").write_text(text)
-    assert "failed the produce and consume check" in fails("apply", "--set", "message.max.bytes=1000", "--timeout", "10")
+    said = fails("apply", "--set", "message.max.bytes=1000", "--timeout", "10")
+    assert "failed the produce and consume check" in said
     assert settings(hosts) == before and own.read_text() == before[0]
 
     own.write_text(before[0].replace(":9092", ":9029"))
@@ -101,7 +102,8 @@ def test_neither_a_repeated_command_nor_the_role_spreads_a_wrong_change():
         os.killpg(process.pid, signal.SIGKILL)
     assert "stopped at host 1" in fails("apply", "--timeout", "10")
     assert settings(hosts) == before
-    assert "failed the produce and consume check" in playbook(hosts, "site.yml", "moldau_wait_seconds=10", succeeds=False)
+    said = playbook(hosts, "site.yml", "moldau_wait_seconds=10", succeeds=False)
+    assert "failed the produce and consume check" in said
     assert settings(hosts) == before
     # A host that has the fault already has nothing to go back to.
     hosts[0].install("shop/host-1.tar")

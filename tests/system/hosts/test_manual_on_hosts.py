@@ -178,7 +178,8 @@ def test_a_cluster_goes_through_its_life_as_the_manual_says():
     Path("s3.credentials").write_text(f"aws_access_key_id={s3_mock.KEY_ID}\naws_secret_access_key={s3_mock.SECRET}\n")
     manual.run("On separate hosts")
     wait_healthy()
-    wait_for("the backup", lambda: "The backup contains all records" in moldau("backup", "status", check=False).stdout, 300)
+    wait_for("the backup",
+             lambda: "The backup contains all records" in moldau("backup", "status", check=False).stdout, 300)
     assert "__moldau_check" not in moldau("backup", "status", check=False).stdout
 
     replace_host(world, manual, hosts)

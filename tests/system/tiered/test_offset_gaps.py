@@ -280,7 +280,8 @@ def test_groups_count_that_went_offline_with_the_lost_broker(tiered):
     command = "brokers", "accept-loss", str(owner.id), "--gone"
     wait_for("the offline groups",
              lambda: "no coordinator" in cluster.moldau(*command, "--dry-run", check=False).stderr, 60)
-    assert "orders-0 assigns new records offsets of at least 80" in cluster.moldau(*command, "--bump-offsets", "0").stdout
+    said = cluster.moldau(*command, "--bump-offsets", "0").stdout
+    assert "orders-0 assigns new records offsets of at least 80" in said
     produce(cluster, "orders", [b"new"])
     assert first_from(cluster, 60) == (80, b"new")
 

@@ -209,7 +209,8 @@ def test_a_broker_without_a_store_blocks_enabling_and_loses_nothing(tiered):
         refusal = connection.call("CreateTopics", 7, timeout_ms=10000, topics=[
             {"name": "new", "num_partitions": 1, "replication_factor": 1,
              "configs": [{"name": "remote.storage.enable", "value": "true"}]}])["topics"][0]
-    assert refusal["error_code"] == INVALID_CONFIG and f"Broker {unable.id} has no tiered storage bucket" in refusal["error_message"]
+    assert refusal["error_code"] == INVALID_CONFIG
+    assert f"Broker {unable.id} has no tiered storage bucket" in refusal["error_message"]
 
     able.stop()
     topic.produce(150)

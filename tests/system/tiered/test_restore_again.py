@@ -59,7 +59,7 @@ def test_a_second_run_keeps_its_point_or_is_refused(tiered):
     interrupt(new, "orders", *whole, "--at", right)
     for other in ["--at", wrong], []:
         status, said = outcome(new, "restore", *whole, *other)
-        assert status == 1 and f"another time, with --at {right}" in said
+        assert status == 1 and f"a different time, with --at {right}" in said
     copy = *store_of(old), "--topic", "orders", "--as", "copy"
     interrupt(new, "copy", *copy, "--at", wrong)
     status, said = outcome(new, "restore", *copy, "--at", right)
