@@ -201,8 +201,7 @@ const char *client_config_bootstrap(const struct client_config *config, const st
 	if (!list || kafka_bootstrap_check(str_of(list), &invalid))
 		return list;
 	(void)snprintf(address, sizeof address, "%.*s", (int)invalid.len, invalid.p);
-	cli_error("--bootstrap must be HOST:PORT, with a port from 1 to "
-		  "65535",
+	cli_error("--bootstrap must be HOST:PORT, with a port from 1 to 65535",
 		  address, "Separate several brokers with commas.");
 	exit(CLI_USAGE);
 }

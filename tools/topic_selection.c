@@ -25,8 +25,7 @@ bool topic_selection_parse(const char *text, const char *partitions, struct topi
 	ret->partitions = text[len] ? text + len + 1 : partitions;
 	for (struct str rest = str_of(ret->partitions); rest.len >= 0;)
 		if (!take_range(&rest, &first, &last)) {
-			cli_error("a partition must be a number, 0 or "
-				  "greater",
+			cli_error("a partition must be a number, 0 or greater",
 				  ret->partitions, "Write several as 0,2,5-7.");
 			return false;
 		}

@@ -55,8 +55,8 @@ static bool parse_rule(struct str *rest, struct principal_map *rule, struct text
 	struct str replacement = pattern.len >= 0 ? take_until_slash(rest) : STR_NULL;
 
 	if (replacement.len < 0) {
-		text_add(why, "a rule must be DEFAULT, or RULE: or SAN: and pattern/replacement/ with an "
-			      "optional L or U");
+		text_add(why,
+			 "a rule must be DEFAULT, or RULE: or SAN: and pattern/replacement/ with an optional L or U");
 		return false;
 	}
 	rule->letter_case = (char)(str_skip_prefix(rest, "L") ? 'L' : str_skip_prefix(rest, "U") ? 'U' : 0);

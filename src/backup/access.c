@@ -263,8 +263,8 @@ static bool plan_rules(struct backup_restore *r, const struct source_topic *topi
 	if (rules->reads_backup && !add_rules_of_backup(r, topic, rules))
 		return false;
 	if (copied > 0)
-		restore_add_difference(r, "acls_created", "ACLs that %.*s gets from the current ACLs of the original "
-							  "topic: %d.",
+		restore_add_difference(r, "acls_created",
+				       "ACLs that %.*s gets from the current ACLs of the original topic: %d.",
 				       rules->name.len, rules->name.p, copied);
 	if (rules->request.creations_n > copied)
 		restore_add_difference(r, "acls_created", "ACLs that %.*s gets from the backup, although they have "

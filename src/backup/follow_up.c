@@ -104,8 +104,8 @@ static void advise_group(struct backup_restore *r, const struct backup_offset *f
 	/* Restoring an internal topic is itself one of the advised steps, so the advice is not repeated. */
 	if (is_internal_topic_of(r, restore_selected_topic(r), group))
 		return;
-	add_line(r, "# The state of the Kafka Streams application %s must be rolled back too. While it is stopped, "
-		    "run:",
+	add_line(r,
+		 "# The state of the Kafka Streams application %s must be rolled back too. While it is stopped, run:",
 		 group);
 	for (const struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++)
 		if (is_internal_topic_of(r, t, group))
@@ -145,8 +145,8 @@ void restore_advise_copy(struct backup_restore *r, const struct present_topic *p
 	if (restored->deleted_ms > 0)
 		add_line(r, "# %s was created again after its deletion.", r->topic);
 	else
-		add_line(r, "# Do the following only if %s was created again since the restore point, and not "
-			    "restored.",
+		add_line(r,
+			 "# Do the following only if %s was created again since the restore point, and not restored.",
 			 r->topic);
 	add_line(r, "# Records written since then are in %s, which consumers do not read. To copy them over:",
 		 r->new_name);

@@ -244,8 +244,8 @@ bool restore_compare_group(struct backup_source *s, const struct backup_offset *
 		/* A running consumer commits its own offset. One beyond the end would skip new records. */
 		if (offset == v[i].offset || (offset >= 0 && !is_beyond_end))
 			continue;
-		ok = backup_fail(s, HINT_AGAIN, "group %.300s does not have the committed offsets that the "
-						"restore set%s",
+		ok = backup_fail(s, HINT_AGAIN,
+				 "group %.300s does not have the committed offsets that the restore set%s",
 				 v->group,
 				 is_beyond_end ? "; stop its consumers" : "");
 		s->failure = FAILURE_TRANSIENT;

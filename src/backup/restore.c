@@ -155,8 +155,8 @@ static bool await_store(struct backup_source *s, uint64_t old_counter)
 		if (state.owns_store)
 			break;
 		if (s->port->now_ms(s->port->ctx) > end_ms)
-			return backup_fail(s, "`moldau health` shows whether the brokers can write to the backup "
-					      "store.",
+			return backup_fail(s,
+					   "`moldau health` shows whether the brokers can write to the backup store.",
 					   "no broker has claimed the backup store in time");
 		backup_progress(s, "taking over the backup store");
 		backup_sleep(s, RETRY_MS);

@@ -46,8 +46,8 @@ static bool follow(struct backup_restore *r, const struct earlier_run *earlier)
 	if (tier_name_eq(s->name, earlier->point) && until_ms == earlier->until_ms)
 		return true;
 	/* Going on would report the point that is asked for now, and leave the records of the other one. */
-	return backup_fail(s, earlier->hint, "an earlier restore asked for a different time%s%s; its restore point is "
-					     "--at %lld",
+	return backup_fail(s, earlier->hint,
+			   "an earlier restore asked for a different time%s%s; its restore point is --at %lld",
 			   option[0] ? ", with " : "", option, (long long)backup_name_time_ms(earlier->point));
 }
 

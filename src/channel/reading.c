@@ -224,8 +224,8 @@ static int read_records(struct channel *ch, const struct fetched *fetched)
 	} else if (has_advanced || has_evidence) {
 		p->failing_since_ms = 0;
 	} else if (!fetched->may_be_cut) {
-		note_failure(ch, index, E_IO, "the broker sends no records; if the topic is tiered, check the tiered "
-					      "storage bucket");
+		note_failure(ch, index, E_IO,
+			     "the broker sends no records; if the topic is tiered, check the tiered storage bucket");
 	}
 	return OK;
 }

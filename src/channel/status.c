@@ -32,8 +32,7 @@ static const struct {
 	[CHANNEL_START_DELAYED] = { "start_delayed", "The channel starts automatically when this is resolved." },
 	[CHANNEL_SNAPSHOTS_DETACHED] = { "snapshots_detached",
 		"Before any other maintenance, run Spark's expire_snapshots on the table, or give it a tag. The "
-		"manual's "
-		"page \"Data of older releases\" has the steps." },
+		"manual's page \"Data of older releases\" has the steps." },
 	[CHANNEL_METADATA_LARGE] = { "metadata_large",
 		"Expire old snapshots with your engine, and do so regularly. Catalogs reject table metadata of 20 MB "
 		"or more." },
@@ -51,12 +50,10 @@ static const struct {
 	[CHANNEL_DEAD_LETTERS] = { "dead_letters", "Each dead letter contains the record and the reason." },
 	[CHANNEL_VALUES_NOT_STORED] = { "values_not_stored",
 		"Add the field to the schema if it is missing there. If schema evolution is off, add its column to the "
-		"table too. "
-		"Earlier rows lack these values." },
+		"table too. Earlier rows lack these values." },
 	[CHANNEL_COLUMN_BYPASSED] = { "column_bypassed",
 		"Queries of that column miss these rows. Give the column the field's name and type, and give the "
-		"channel a schema. "
-		"The manual's page \"The columns of a channel's table\" has the steps." },
+		"channel a schema. The manual's page \"The columns of a channel's table\" has the steps." },
 	[CHANNEL_RECORDS_REPEATED] = { "records_repeated",
 		"Readers of the entire prefix get these records twice. To continue the earlier channel instead, delete "
 		"this channel and its objects, and create it under the earlier name." },

@@ -154,8 +154,7 @@ bool proposal_read(struct registry_call *call, struct proposal *ret)
 				  .normalizes = call_flag(call, "normalize") || settings_normalize(call) };
 	if (member)
 		return registry_call_fail(call, REGISTRY_INVALID_RULES,
-					  "This registry does not support rule sets, metadata or tags. Remove "
-					  "%s.",
+					  "This registry does not support rule sets, metadata or tags. Remove %s.",
 					  member);
 	if (ret->given.text.len <= 0)
 		return registry_call_fail(call, REGISTRY_INVALID_SCHEMA,

@@ -254,8 +254,7 @@ static bool check_schema_access(struct registry_call *call, const struct registr
 		return true;
 	return registry_call_fail(call, REGISTRY_FORBIDDEN,
 				  "Access to schema %d is denied. The user needs an ACL that allows Read on a topic "
-				  "whose "
-				  "subject has that schema.",
+				  "whose subject has that schema.",
 				  schema->id);
 }
 

@@ -102,8 +102,7 @@ static bool start_process(struct converter *converter, char *why)
 	if (converter->process.pid != 0)
 		return true;
 	if (!spawn_find_program(PROGRAM, SBINDIR, path, sizeof path)) {
-		(void)snprintf(why, SCHEMA_WHY_BYTES, PROGRAM " is neither in this program's directory nor in "
-							      "%s",
+		(void)snprintf(why, SCHEMA_WHY_BYTES, PROGRAM " is neither in this program's directory nor in %s",
 			       SBINDIR);
 		return false;
 	}

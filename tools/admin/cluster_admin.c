@@ -160,8 +160,7 @@ static void warn_of_gaps(const struct rebalance_progress *p)
 		const struct survey_broker *broker = &p->survey->brokers[i];
 
 		if (!broker->alive)
-			fprintf(stderr, "warning: broker %d is down, so its partitions will not be "
-					"moved\n",
+			fprintf(stderr, "warning: broker %d is down, so its partitions will not be moved\n",
 				broker->id);
 		else if (broker->measured_ms <= 0)
 			fprintf(stderr, "warning: broker %d reports no traffic, so the plan is based on size alone\n",
@@ -246,8 +245,7 @@ int cluster_rebalance(struct kc *k, const struct cli *c, const struct rebalance_
 	} else if (status == CLI_OK) {
 		print_result(c, rebalance_progress(r), options->dry_run);
 	} else if (rebalance_progress(r)->moves_n > 0) {
-		fputs("Reassignments that have started will continue. Run the command again to start the "
-		      "rest.\n",
+		fputs("Reassignments that have started will continue. Run the command again to start the rest.\n",
 		      stderr);
 	}
 	rebalance_free(r);

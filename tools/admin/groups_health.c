@@ -227,8 +227,8 @@ void groups_print_rebalances(const json_t *group)
 
 	if (!json_is_array(rebalances)) {
 		putchar('\n');
-		printable_line(stdout, "Findings and rebalances of %s are not known: its coordinator did not report "
-				       "them.",
+		printable_line(stdout,
+			       "Findings and rebalances of %s are not known: its coordinator did not report them.",
 			       text_of(group, "group"));
 	}
 	if (json_array_size(rebalances) == 0)

@@ -37,8 +37,7 @@ static int32_t read_entity(const struct cli *c, entity_part *ret)
 
 		cli_require_single(c, quota_entity_name(type));
 		if (name && cli_has(c, defaults[type]))
-			exit(admin_command_usage("give either a name or its -defaults option, not "
-						 "both",
+			exit(admin_command_usage("give either a name or its -defaults option, not both",
 						 quota_entity_name(type)));
 		if (name || cli_has(c, defaults[type]))
 			ret[n++] = (entity_part){ .entity_type = str_of(quota_entity_name(type)),
@@ -108,8 +107,7 @@ static int alter_quotas(struct kc *k, const struct cli *c, struct alter_client_q
 	struct alter_client_quotas_response r;
 
 	if (entry.entity_n == 0)
-		return admin_command_usage("specify the quota's entity: --user, --client-id, --ip or their "
-					   "defaults",
+		return admin_command_usage("specify the quota's entity: --user, --client-id, --ip or their defaults",
 					   NULL);
 	const char *reason = entry_check_request(KAFKA_ALTER_CLIENT_QUOTAS, &q);
 

@@ -301,10 +301,8 @@ static int abort_if_hanging(struct kc *k, const struct producer *p)
 	transactions_list_release(&known);
 	if (status != CLI_OK || hanging)
 		return status != CLI_OK ? status : write_abort_marker(k, p);
-	cli_error("this is not a hanging "
-		  "transaction",
-		  "its coordinator is tracking this partition and will complete the "
-		  "transaction",
+	cli_error("this is not a hanging transaction",
+		  "its coordinator is tracking this partition and will complete the transaction",
 		  "To abort it everywhere, run `moldau transactions terminate` with its transactional id.");
 	return CLI_FAILED;
 }

@@ -199,8 +199,7 @@ static int make_changes(struct run *run, struct execution *x)
 
 	if (status != CLI_OK || run->plan.errors.n > 0) {
 		diagnose(&run->plan.errors, (struct place){ 0 },
-			 "stopped after at least %d of %d changes; the next run will apply the remaining "
-			 "changes",
+			 "stopped after at least %d of %d changes; the next run will apply the remaining changes",
 			 x->done,
 			 run->plan.changes_n);
 		return status;

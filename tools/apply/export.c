@@ -243,8 +243,7 @@ static void add_access(struct export *x)
 	for (int32_t i = 0; i < x->live.quotas_n; i++)
 		add_quota(x, &x->live.quotas[i]);
 	if (x->live.has_other_quotas)
-		cli_error("left out quotas that the file format does not support, such as "
-			  "controller_mutation_rate",
+		cli_error("left out quotas that the file format does not support, such as controller_mutation_rate",
 			  NULL, NULL);
 }
 

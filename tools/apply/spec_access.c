@@ -176,8 +176,8 @@ static double read_limit(struct reader *r, const struct tree_item *field, enum q
 	else if (key != QUOTA_REQUEST_PERCENT && limit > (double)(uint64_t)limit)
 		reader_fail(r, field->line, "%s must be an integer", field->key.p);
 	else if (is_for_ip != (key == QUOTA_CONNECTIONS))
-		reader_fail(r, field->line, "connection_creation_rate can be set only for an ip, and an ip can have no "
-					    "other quota");
+		reader_fail(r, field->line,
+			    "connection_creation_rate can be set only for an ip, and an ip can have no other quota");
 	return limit;
 }
 

@@ -302,8 +302,8 @@ static void print_topic_result(const struct command *cmd, const struct restore_r
 			suggest_line(stdout, "* %.*s", (int)d->message.len, d->message.p);
 	int64_t offsets = find_selected(report)->offsets;
 
-	printable_line(stdout, "%.*s is restored to %s, with up to %lld record%s and the committed offsets of %d "
-			       "group%s.",
+	printable_line(stdout,
+		       "%.*s is restored to %s, with up to %lld record%s and the committed offsets of %d group%s.",
 		       (int)op->name.len, op->name.p, backup_time(report->time_ms, utc), (long long)offsets,
 		       plural_ending(offsets), (int)report->groups, plural_ending(report->groups));
 	if (op->kept_name.len > 0)

@@ -193,8 +193,8 @@ void restore_print_clients(const struct restore_report *r, FILE *to)
 	else
 		cli_table_free(table);
 	if (r->has_more_clients)
-		suggest_line(to, "The list of clients is incomplete. `moldau clients list --topic NAME` may show "
-				 "more.");
+		suggest_line(to,
+			     "The list of clients is incomplete. `moldau clients list --topic NAME` may show more.");
 }
 
 void restore_print_steps(const struct restore_report *r)

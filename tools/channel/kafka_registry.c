@@ -23,8 +23,8 @@ static int exchange(struct registry_tunnel *port, const struct call_registry_req
 	if (kafka_source_wait(&call, reason) == OK)
 		status = registry_tunnel_unwrap(call.response, ret_body, why);
 	else if (call.is_unsupported)
-		(void)snprintf(why, SCHEMA_WHY_BYTES, "the cluster runs no schema registry, and schema.registry.url is "
-						      "not set");
+		(void)snprintf(why, SCHEMA_WHY_BYTES,
+			       "the cluster runs no schema registry, and schema.registry.url is not set");
 	else
 		(void)snprintf(why, SCHEMA_WHY_BYTES, "%.400s", reason);
 	if (!call.response || registry_tunnel_should_retry(call.response))

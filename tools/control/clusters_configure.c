@@ -195,8 +195,7 @@ static int check_empty_file(const struct change *change)
 
 	if (!safeguard)
 		return CLI_OK;
-	(void)snprintf(why, sizeof why, "Without %s, the cluster would retain less data or allow more "
-					"access.",
+	(void)snprintf(why, sizeof why, "Without %s, the cluster would retain less data or allow more access.",
 		       safeguard);
 	cli_error("the file is empty, so nothing was changed", why, advice);
 	return CLI_FAILED;

@@ -31,8 +31,7 @@ json_t *iam_read_file(const struct cli *c, const char *option)
 json_t *iam_read_policy(const struct cli *c)
 {
 	if (cli_has(c, "policy") + cli_has(c, "read-only") + cli_has(c, "full-access") != 1) {
-		cli_error("exactly one policy is "
-			  "required",
+		cli_error("exactly one policy is required",
 			  NULL, "Give one of --policy FILE, --read-only and --full-access.");
 		return NULL;
 	}

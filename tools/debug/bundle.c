@@ -213,8 +213,8 @@ static void print_result(const struct bundle *b, const char *file)
 	}
 	for (size_t i = 0; i < json_array_size(b->missing); i++)
 		printable_line(stdout, "missing or incomplete: %s", json_string_value(json_array_get(b->missing, i)));
-	printable_line(stdout, "wrote %s. It contains no records, keys or passwords, but it does contain "
-			       "names and addresses.",
+	printable_line(stdout,
+		       "wrote %s. It contains no records, keys or passwords, but it does contain names and addresses.",
 		       file);
 }
 

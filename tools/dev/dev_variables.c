@@ -331,8 +331,7 @@ static bool load(struct dev_variables *variables, const struct cli *c, const str
 	if (variables->cluster.is_shared && kafka->is_secured && !kafka->membership.secret)
 		printable_line(stderr,
 			       "moldau: the quorum accepts any client, as the PLAINTEXT listener does, and ACLs do "
-			       "not apply to it. To secure the quorum, set " SECRET_VARIABLE " in "
-			       "all containers.");
+			       "not apply to it. To secure the quorum, set " SECRET_VARIABLE " in all containers.");
 	set_node_id(kafka);
 	drop_overridden(&kafka->settings, c);
 	variables->marks_directory = true;

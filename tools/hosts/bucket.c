@@ -333,8 +333,8 @@ void bucket_replace_backup_key(const struct directory *d)
 		kept = directory_file(d, hosts_format(BUCKET_BACKUP_KEY ".%d", number));
 	hosts_write(kept, find_or_make_key(d));
 	distribute(d, BUCKET_BACKUP_KEY, hosts_format("%s\n", administrator_make_secret(BACKUP_KEY_BYTES)));
-	hosts_say(d->cli, "The backups get a new key. Keep %s: you need it to restore the users from "
-			  "earlier restore points.",
+	hosts_say(d->cli,
+		  "The backups get a new key. Keep %s: you need it to restore the users from earlier restore points.",
 		  kept);
 }
 

@@ -38,8 +38,7 @@ static bool advise(const struct directory *d, const struct inventory_host *host,
 		hosts_say(d->cli, "Host %d does not respond at %s. If it is up and the port is open, run:", host->node,
 			  finding->where);
 	else if (finding->state == CERTIFICATE_OTHER)
-		hosts_say(d->cli, "Host %d presents a certificate at %s that differs from the one in its "
-				  "archive. Run:",
+		hosts_say(d->cli, "Host %d presents a certificate at %s that differs from the one in its archive. Run:",
 			  host->node,
 			  finding->where);
 	else

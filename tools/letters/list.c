@@ -112,8 +112,8 @@ int letters_list(struct kc *k, const struct cli *c)
 	else
 		cli_table_print(listing.table, stdout);
 	if (listing.left < 0)
-		printable_line(stderr, "moldau: only the first %lld dead-letter records are listed; raise --count to "
-				       "see more",
+		printable_line(stderr,
+			       "moldau: only the first %lld dead-letter records are listed; raise --count to see more",
 			       (long long)count);
 	letter_topic_close(&t);
 	return status;

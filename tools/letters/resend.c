@@ -276,8 +276,8 @@ static int refuse_foreign(const struct resend *r, const struct letter *letter)
 	char what[LETTERS_TOPIC_BYTES + 160], hint[2 * LETTERS_TOPIC_BYTES + 400];
 	char *group = suggest_quote(r->letters.resent.key);
 
-	(void)snprintf(what, sizeof what, "dead-letter record %d:%lld comes from %s-%lld, which the group does not "
-					  "read",
+	(void)snprintf(what, sizeof what,
+		       "dead-letter record %d:%lld comes from %s-%lld, which the group does not read",
 		       letter->partition, (long long)letter->offset, letter->topic,
 		       (long long)letter->source_partition);
 	if (letter->source_partition < 0)
@@ -440,8 +440,7 @@ static int send_chosen(struct resend *r, const char *text)
 	}
 	if (status != CLI_OK || count_handled(r) > before)
 		return status;
-	cli_error("the group has no such dead-letter "
-		  "record",
+	cli_error("the group has no such dead-letter record",
 		  text, "`moldau groups dead-letters GROUP --all` lists them.");
 	return CLI_FAILED;
 }

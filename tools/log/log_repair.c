@@ -165,8 +165,7 @@ static void print_table(const struct repair *r, bool applied)
 	}
 	cli_table_print(t, stdout);
 	if (applied)
-		printf("Dropped up to %lld record%s. Damaged segments are kept as *.log.damaged. "
-		       "Start the broker.\n",
+		printf("Dropped up to %lld record%s. Damaged segments are kept as *.log.damaged. Start the broker.\n",
 		       lost_offsets(r), lost_offsets(r) == 1 ? "" : "s");
 	else
 		printf("--apply would drop these offsets (up to %lld record%s) and keep all other records. "

@@ -301,8 +301,8 @@ static int run_mirror_command(const struct cli *c)
 	if (run[c->verb] == mirror_check || run[c->verb] == mirror_promote || run[c->verb] == mirror_verify)
 		kc_allow_for_work(k, WORK_MS);
 	if (kc_version(k, KAFKA_DESCRIBE_MIRRORS, 0) < 0)
-		cli_error("this cluster does not support mirrors", "Only a Moldau cluster can be the target of a "
-								   "mirror.",
+		cli_error("this cluster does not support mirrors",
+			  "Only a Moldau cluster can be the target of a mirror.",
 			  "--bootstrap names the target; the source is in --source-config.");
 	else
 		status = run[c->verb](k, c);

@@ -273,8 +273,7 @@ static bool read_format(struct printer *p)
 
 	p->is_json = cli_json(p->c) || (format && strcmp(format, "json") == 0);
 	if (format && (cli_has(p->c, "show") || cli_has(p->c, "keys") || cli_json(p->c))) {
-		cli_error("--format cannot be combined with other output "
-			  "options",
+		cli_error("--format cannot be combined with other output options",
 			  NULL, "Leave --show, --keys and --output out.");
 		return false;
 	}

@@ -191,8 +191,8 @@ int reader_fail(struct reader *reader, const struct cursor *cursor, const char *
 	if (code == KAFKA_NONE) {
 		(void)snprintf(line, sizeof line, "the broker returns no records for %s-%d from offset %lld onwards",
 			       cursor->route.key, cursor->route.partition, (long long)cursor->next);
-		cli_error(line, NULL, "If the topic is tiered, `moldau health` shows whether the tiered storage bucket "
-				      "works.");
+		cli_error(line, NULL,
+			  "If the topic is tiered, `moldau health` shows whether the tiered storage bucket works.");
 		return CLI_FAILED;
 	}
 	if (code != KAFKA_LEADER_NOT_AVAILABLE)

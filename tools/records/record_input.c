@@ -133,8 +133,7 @@ static bool read_bytes(struct record_input *input, const json_t *object, const c
 
 	if (hex)
 		return (!text && wire_hex_from_json(hex, &input->arena, ret)) ||
-		       fail(input, "%s_hex must be pairs of the digits 0-9 and a-f, and cannot be combined with "
-				   "%s",
+		       fail(input, "%s_hex must be pairs of the digits 0-9 and a-f, and cannot be combined with %s",
 			    name, name);
 	if (json_is_string(text))
 		*ret = (struct bytes){ (const uint8_t *)json_string_value(text), (int32_t)json_string_length(text) };

@@ -54,8 +54,7 @@ static int load_schema(struct schemas *schemas, const struct cli *c, enum record
 	char why[SCHEMA_WHY_BYTES];
 
 	if (!name && message)
-		cli_error("a Protobuf message name was given without its "
-			  "schema",
+		cli_error("a Protobuf message name was given without its schema",
 			  message, "Give --key-schema or --value-schema too.");
 	if (!name)
 		return message ? CLI_USAGE : CLI_OK;

@@ -162,8 +162,7 @@ static void print_partitions(struct overview *o, FILE *to)
 static void print_clients(struct overview *o, FILE *to)
 {
 	if (o->all->clients_error_code != KAFKA_NONE) {
-		fputs("Clients and refusals are shown only to users with the Describe permission on the "
-		      "cluster.\n",
+		fputs("Clients and refusals are shown only to users with the Describe permission on the cluster.\n",
 		      to);
 		return;
 	}
@@ -343,8 +342,7 @@ static int run_top_command(const struct cli *c)
 	while (t.order < TRAFFIC_ORDERS_N && strcmp(orders[t.order], cli_value(c, "sort", orders[0])) != 0)
 		t.order++;
 	if (t.order == TRAFFIC_ORDERS_N)
-		return admin_command_usage("--sort must be bytes, requests, errors or "
-					   "throttled",
+		return admin_command_usage("--sort must be bytes, requests, errors or throttled",
 					   cli_value(c, "sort", ""));
 	t.is_live = isatty(STDOUT_FILENO) && !cli_has(c, "once") && !cli_json(c);
 	t.k = kc_open_with_own_id(c);

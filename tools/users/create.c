@@ -456,8 +456,7 @@ int users_create(struct kc *k, const struct cli *c)
 	struct creation creation = { .k = k, .c = c, .user = c->args[1] };
 
 	if (!kc_config(k)->sasl) {
-		cli_error("the listener that this command uses does not use SASL "
-			  "authentication",
+		cli_error("the listener that this command uses does not use SASL authentication",
 			  NULL, WITHOUT_CONFIGURATION);
 		return CLI_FAILED;
 	}

@@ -223,8 +223,7 @@ int users_read_password(const struct cli *c, char ret[PASSWORD_BYTES])
 		if (path)
 			(void)fclose(f);
 		if (!is_text)
-			return admin_command_usage("the password contains NUL bytes, so it may be "
-						   "UTF-16",
+			return admin_command_usage("the password contains NUL bytes, so it may be UTF-16",
 						   "Save it as UTF-8.");
 	}
 	ret[strcspn(ret, "\r\n")] = 0;

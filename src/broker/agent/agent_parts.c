@@ -107,8 +107,8 @@ static bool continues_tier(struct agent *a, const struct meta_topic *t, int32_t 
 	if (rc != E_RANGE)
 		return rc == OK;
 	bell_mark(a->env->bells, PROC_STORAGE, p->slot);
-	log_partition(a, LOG_WARN, "the new leader lacks records that are in tiered storage: its log restarts "
-	"after them", t,
+	log_partition(a, LOG_WARN,
+		      "the new leader lacks records that are in tiered storage: its log restarts after them", t,
 		      idx, NULL);
 	return false;
 }
@@ -136,8 +136,8 @@ static void open_slot(struct agent *a, struct meta_topic *t, int32_t idx)
 
 	if (rc != OK && rc != E_EXIST) {
 		if (t->hosted.unhosted++ + a->m->hosted.unhosted == 0 && !a->unhosted_told)
-			agent_log(a, LOG_ERROR, "no room for a partition in the partition table: the partition "
-			"is not served",
+			agent_log(a, LOG_ERROR,
+				  "no room for a partition in the partition table: the partition is not served",
 				  t->name, rc == E_LIMIT ? "See partitions.max." :
 				  "The file system of run.dir is full.");
 		return;

@@ -230,8 +230,8 @@ void replica_ask_for_tier_end(struct fetcher *f, const struct replica *r)
 	if (conf_has_store(f->env->conf))
 		bell_mark(f->env->bells, PROC_TIER, r->slot);
 	else
-		replica_log(f, r, 3, "a replica is behind the tiered records, and this broker has no tiered "
-				     "storage bucket",
+		replica_log(f, r, 3,
+			    "a replica is behind the tiered records, and this broker has no tiered storage bucket",
 			    " epoch=",
 			    r->leader_epoch,
 			    "Give it remote.log.storage.system.enable=true and the bucket of the other brokers.");

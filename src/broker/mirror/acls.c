@@ -148,9 +148,8 @@ static void on_acls(struct task *t, void *ctx, const struct kafka_result *result
 				 "copies."));
 	add_all(&copy, response);
 	if (copy.n > ACLS_MAX)
-		task_fail(t, KAFKA_POLICY_VIOLATION, "The topics have more than %d ACLs. Mirror them without their "
-						     "ACLs.",
-			  ACLS_MAX);
+		task_fail(t, KAFKA_POLICY_VIOLATION,
+			  "The topics have more than %d ACLs. Mirror them without their ACLs.", ACLS_MAX);
 	if (copy.leaves_some_out && !t->definition->stored.copies_access)
 		task_warn(t, STR("ACLs that allow writing, or allow something for a prefix or for all topics, are not "
 				 "copied. Create them here before clients move, or use --copy-access."));

@@ -124,8 +124,8 @@ static void define_mirror(struct task *t)
 	if (r->throttle < 0)
 		task_fail(t, KAFKA_INVALID_REQUEST, "The throttle must not be negative.");
 	if (r->topic_prefix.len > PREFIX_MAX || !has_only_topic_characters(r->topic_prefix))
-		task_fail(t, KAFKA_INVALID_REQUEST, "A prefix may contain at most %d letters, digits, dots, "
-						    "underscores and hyphens.",
+		task_fail(t, KAFKA_INVALID_REQUEST,
+			  "A prefix may contain at most %d letters, digits, dots, underscores and hyphens.",
 			  PREFIX_MAX);
 	for (int32_t i = 0; i < r->source_n; i++)
 		add_property(t, &next, r->source[i].name, r->source[i].value);

@@ -170,8 +170,8 @@ static void add_to_inventory(struct task *t, const source_topic *found)
 	else if (!d->stored.detect_topics && !d->stored.selection_is_new)
 		inventory_add_left_out(t, ITEM_TOPIC, found->name, STR("The mirror does not add new topics."));
 	else if (found->is_internal)
-		inventory_add_not_carried(t, ITEM_TOPIC, found->name, "The source marks the topic as internal, so it "
-								      "is not copied.");
+		inventory_add_not_carried(t, ITEM_TOPIC, found->name,
+					  "The source marks the topic as internal, so it is not copied.");
 	else
 		inventory_add_not_carried(t, ITEM_TOPIC, found->name, "The source lists the topic with an error, or "
 					  "without partitions, so it is not copied. Repair it there, or exclude it.");
@@ -189,8 +189,8 @@ static void check_source(struct task *t, const struct metadata_response *metadat
 	if (!source_check_identity(stored, metadata, why, sizeof why))
 		task_fail(t, KAFKA_INVALID_CONFIG, "%s", why);
 	else if (t->survey.is_this_cluster && stored->topic_prefix.len == 0)
-		task_fail(t, KAFKA_INVALID_CONFIG, "The source is this same cluster. It can mirror its own topics "
-						   "only under a prefix.");
+		task_fail(t, KAFKA_INVALID_CONFIG,
+			  "The source is this same cluster. It can mirror its own topics only under a prefix.");
 	else if (kafka_cluster_version(source_cluster(t->source), KAFKA_FETCH) < FETCH_VERSION_MIN)
 		task_fail_at_source(t, &(struct kafka_result){ .err = E_VERSION }, "Fetch");
 }

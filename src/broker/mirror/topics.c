@@ -245,8 +245,8 @@ static void on_updated(struct task *t, void *ctx, const struct kafka_result *res
 	const struct update_call *call = ctx;
 
 	if (!response || (response->error_code == KAFKA_NONE && response->topics_n != call->topics_n))
-		task_fail(t, KAFKA_REQUEST_TIMED_OUT, "The broker's agent has not confirmed the change. It may have "
-						      "been made anyway.");
+		task_fail(t, KAFKA_REQUEST_TIMED_OUT,
+			  "The broker's agent has not confirmed the change. It may have been made anyway.");
 	else if (response->error_code != KAFKA_NONE)
 		task_fail(t, response->error_code, "%s",
 			  response->error_message.len > 0 ? task_copy(t, response->error_message).p : "");

@@ -266,9 +266,8 @@ static int lock(const char *dir, const char *name, int number, const char *setti
 	snprintf(path, sizeof path, "%s/%s", dir, name);
 	int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0640);
 	if (fd < 0) {
-		snprintf(hint, sizeof hint, "%s: check the owner and permissions of %s and its "
-		"contents.", strerror(errno),
-			 setting);
+		snprintf(hint, sizeof hint, "%s: check the owner and permissions of %s and its contents.",
+			 strerror(errno), setting);
 		/* WHY the file: who once started the broker as root finds that the folder is right. */
 		return fail(E_PERM, "cannot write to a directory", access(path, F_OK) == 0 ? path : dir, hint);
 	}

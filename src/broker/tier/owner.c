@@ -173,8 +173,8 @@ static void on_store_failure(struct tier *t, const struct store_op *op)
 	tier_count(t, COUNT_TIER_COPY_ERRORS, 1);
 	if (tier_now_us(t) >= t->next_log_us) {
 		t->next_log_us = tier_now_us(t) + TIER_LOG_INTERVAL_US;
-		t->env->log(t->env, LOG_WARN, "the cluster's ownership of the bucket could not be verified: uploads "
-					      "wait",
+		t->env->log(t->env, LOG_WARN,
+			    "the cluster's ownership of the bucket could not be verified: uploads wait",
 			    op->message, op->hint);
 	}
 	end_look(t, lease_us(t));

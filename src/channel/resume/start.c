@@ -141,8 +141,8 @@ static int make_plan(struct channel *ch, const struct stored *stored, struct pla
 	if (has_rows && !mutant(REFILLS_REPLACED_TABLE))
 		find_bounds(ch, stored, ret);
 	else
-		plan_make_new_start(ret, "The destination is empty, so it gets every record that is still in the "
-					 "topic.");
+		plan_make_new_start(ret,
+				    "The destination is empty, so it gets every record that is still in the topic.");
 	return OK;
 }
 

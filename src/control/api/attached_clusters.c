@@ -64,8 +64,8 @@ static bool check_security(struct call *call)
 	if (!record_get(sasl, "region") && strcmp(mechanism, "AWS_MSK_IAM") == 0)
 		return call_fail(call, API_BAD_REQUEST, "region", "%s needs sasl.region.", mechanism);
 	if (!record_get(call->input, "tls.privateKey") != !record_get(call->input, "tls.certificateChain"))
-		return call_fail(call, API_BAD_REQUEST, "tls", "privateKey and certificateChain must be given "
-							       "together.");
+		return call_fail(call, API_BAD_REQUEST, "tls",
+				 "privateKey and certificateChain must be given together.");
 	if (!attached_load_tls(call->input, &tls, why))
 		return call_fail(call, API_BAD_REQUEST, "tls", "%s.", why);
 	if (tls)
@@ -87,8 +87,7 @@ void handle_attach_cluster(struct call *call)
 	} else if (cluster_find(control, cluster_record_get_name, name) || attached_find(control, name)) {
 		call_fail(call, API_CONFLICT, "name", "A cluster named %s already exists.", name);
 	} else if (json_object_size(store_records(control->store, STORE_ATTACHED)) >= ATTACHED_MAX) {
-		call_fail(call, API_BAD_REQUEST, NULL, "At most %d clusters can be attached. Detach one "
-						       "first.",
+		call_fail(call, API_BAD_REQUEST, NULL, "At most %d clusters can be attached. Detach one first.",
 			  ATTACHED_MAX);
 	} else {
 		json_t *record = json_pack("{s:o, s:o}", "arn", attached_format_arn(control, name),

@@ -148,9 +148,8 @@ static bool check_new_name(struct call *call, const char *name)
 	if (find_configuration(call, true, name))
 		return call_fail(call, API_CONFLICT, "name", "A configuration named %s already exists.", name);
 	if (json_object_size(store_records(call->control->store, STORE_CONFIGURATIONS)) >= CONFIGURATIONS_MAX)
-		return call_fail(call, API_BAD_REQUEST, "name", "There can be at most %d configurations. Delete one "
-								"first.",
-				 CONFIGURATIONS_MAX);
+		return call_fail(call, API_BAD_REQUEST, "name",
+				 "There can be at most %d configurations. Delete one first.", CONFIGURATIONS_MAX);
 	return true;
 }
 
@@ -182,8 +181,8 @@ void handle_update_configuration(struct call *call)
 	if (!record || !check_properties(call))
 		return;
 	if (json_array_size(configuration_get_revisions(record)) == CONFIGURATION_REVISIONS_MAX)
-		call_fail(call, API_BAD_REQUEST, "arn", "A configuration may have at most %d revisions. Create "
-							"another.",
+		call_fail(call, API_BAD_REQUEST, "arn",
+			  "A configuration may have at most %d revisions. Create another.",
 			  CONFIGURATION_REVISIONS_MAX);
 	else if (json_dumpb(record, NULL, 0, JSON_COMPACT) > STORE_RECORD_BYTES_MAX - REVISION_BYTES_MAX)
 		call_fail(call, API_BAD_REQUEST, "arn", "The configuration's revisions fill 1 MiB. Create another.");

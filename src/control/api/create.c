@@ -188,8 +188,7 @@ static bool check_name_is_free(struct call *call, const char *name)
 	json_decref(local_name);
 	return is_free || call_fail(call, API_CONFLICT, "clusterName",
 				    "A cluster named %s already exists, but the control plane's state does not know "
-				    "it: %s. Restore a state backup that contains the cluster, or choose another "
-				    "name.",
+				    "it: %s. Restore a state backup that contains the cluster, or choose another name.",
 				    name, why);
 }
 

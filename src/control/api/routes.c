@@ -297,7 +297,7 @@ void routes_dispatch(struct call *call, const struct http_request *request)
 		run_route(route, call, request);
 		return;
 	}
-	call_fail(call, API_UNKNOWN_OPERATION, NULL, "%s %.200s is not supported: this release does not know such an "
-						     "Amazon MSK operation.",
+	call_fail(call, API_UNKNOWN_OPERATION, NULL,
+		  "%s %.200s is not supported: this release does not know such an Amazon MSK operation.",
 		  request->method, request->target);
 }

@@ -99,9 +99,8 @@ static bool check_tags(const struct shape *shape, json_t *tags, struct shape_err
 		return refuse(error, shape->name, "%s must be a map of at most %d tags.", shape->name, SHAPE_TAGS_MAX);
 	json_object_foreach(tags, key, value) {
 		if (!is_text(key, 1, TAG_KEY_CHARS_MAX) || !is_text(json_string_value(value), 0, TAG_VALUE_CHARS_MAX))
-			return refuse(error, shape->name, "A tag must have a key of 1 to %d and a value of 0 to %d "
-							  "printable "
-							  "characters.",
+			return refuse(error, shape->name,
+				      "A tag must have a key of 1 to %d and a value of 0 to %d printable characters.",
 				      TAG_KEY_CHARS_MAX, TAG_VALUE_CHARS_MAX);
 		if (strncmp(key, "aws:", 4) == 0)
 			return refuse(error, shape->name, "Tag keys that begin with aws: are reserved.");

@@ -307,9 +307,8 @@ void handle_delete_topic(struct call *call)
 	if (meta_topic_internal(str_of(t->name)))
 		call_fail(call, API_BAD_REQUEST, "topicName", "%s is an internal topic.", t->name);
 	else if (channels_count(call->control, call->cluster->arn, t->name) > 0)
-		call_fail(call, API_BAD_REQUEST, "topicName", "The topic %s is used by a channel. Delete the channel "
-							      "first.",
-			  t->name);
+		call_fail(call, API_BAD_REQUEST, "topicName",
+			  "The topic %s is used by a channel. Delete the channel first.", t->name);
 	else if (!allows_deletion(call->cluster))
 		call_fail(call, API_BAD_REQUEST, "topicName",
 			  "Topic deletion is disabled: the cluster's configuration has delete.topic.enable=false.");

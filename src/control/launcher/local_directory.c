@@ -141,9 +141,8 @@ int local_check_volume_is_own(const struct cluster *cluster, const char *volume,
 	struct findings findings = { .kafka_id = cluster_get_kafka_cluster_id(cluster) };
 
 	inspect_volume(volume, &findings);
-	snprintf(why, CONTROL_WHY_BYTES, "%.400s contains the data of another cluster; move it elsewhere, and try "
-					 "again",
-		 volume);
+	snprintf(why, CONTROL_WHY_BYTES,
+		 "%.400s contains the data of another cluster; move it elsewhere, and try again", volume);
 	return findings.foreign_volumes == 0 ? OK : E_FOREIGN;
 }
 

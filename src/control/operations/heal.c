@@ -121,8 +121,8 @@ static struct fault diagnose_placement(const struct node *node)
 
 	if (separation_may_restart(node) && !operation_find_active(node->cluster)) {
 		fault.code = SEPARATION_CODE;
-		snprintf(fault.message, sizeof fault.message, "%s shares %.253s with a peer, and can run on another "
-							      "machine",
+		snprintf(fault.message, sizeof fault.message,
+			 "%s shares %.253s with a peer, and can run on another machine",
 			 node->name, node_get_machine(node));
 	}
 	return fault;

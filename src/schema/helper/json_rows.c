@@ -95,8 +95,7 @@ static bool write_time(struct conversion *c, const struct shape *shape, struct s
 		*at = (char)toupper((unsigned char)*at);
 	if (len >= TIME_TEXT_BYTES || strlen(text.p) != (size_t)text.len || !read_nanos(full, &nanos) ||
 	    !iso_time_parse(full, MICROS_DIGITS, &micros))
-		return shape_fail(c, shape, "\"%.60s\" is not an RFC 3339 time with at most nanosecond "
-					    "precision",
+		return shape_fail(c, shape, "\"%.60s\" is not an RFC 3339 time with at most nanosecond precision",
 				  text.p);
 	return shape_put_time(c, shape, shape->kind == SHAPE_TIME ? micros % SHAPE_DAY_US : micros, nanos);
 }

@@ -107,10 +107,8 @@ static void check_hosts_match(const struct application *a)
 			hosts_fail(CLI_FAILED,
 				   hosts_format("cannot read host %d at %s, so no host was changed", t->host->node,
 						t->host->address),
-				   hosts_format("The "
-						"host must be up, have Moldau " HOSTS_PREVIOUS_RELEASE " or "
-						"later, and let "
-						"you log in as root or with --ssh. The command was: %s",
+				   hosts_format("The host must be up, have Moldau " HOSTS_PREVIOUS_RELEASE " or "
+						"later, and let you log in as root or with --ssh. The command was: %s",
 						remote_format_prefix(d->cli, t->host->address)),
 				   "To continue without that host, name each other host with --host.");
 }

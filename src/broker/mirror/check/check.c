@@ -211,9 +211,8 @@ static void judge_partition(struct task *t, const struct task_topic *topic, int3
 	const partition_status *status = topic->statuses[index];
 
 	if (!status) {
-		check_add(t, FINDING_PARTITION, topic->name, "The leader of partition %d in this cluster does not "
-							     "respond.",
-			  index);
+		check_add(t, FINDING_PARTITION, topic->name,
+			  "The leader of partition %d in this cluster does not respond.", index);
 		return;
 	}
 	if (status->reason.len > 0)
@@ -297,8 +296,8 @@ static void judge_group(struct task *t, struct task_group *group, const struct m
 		check_add(t, FINDING_MEMBERS, name, "The group has members at the source. Records that they consume "
 						    "from now on will be consumed again here.");
 	if (group->uses_chosen_topic && !group->is_selected)
-		check_add(t, FINDING_GROUP, name, "The group reads mirrored topics, but the mirror does not select "
-						  "it.");
+		check_add(t, FINDING_GROUP, name,
+			  "The group reads mirrored topics, but the mirror does not select it.");
 	if (!group->is_selected)
 		inventory_add_left_out(t, ITEM_GROUP, name, STR("The mirror does not select it."));
 	else if (obstacle.len >= 0)
@@ -375,9 +374,8 @@ static void judge_lost_offsets(struct task *t)
 		for (int32_t k = 0; k < t->statuses[i]->mirrors_n; k++)
 			lost += t->statuses[i]->mirrors[k].lost_offsets;
 	if (lost > 0)
-		check_add(t, FINDING_LOST_OFFSETS, STR(""), "The source deleted up to %lld records before they were "
-							    "copied.",
-			  (long long)lost);
+		check_add(t, FINDING_LOST_OFFSETS, STR(""),
+			  "The source deleted up to %lld records before they were copied.", (long long)lost);
 }
 
 void check_judge(struct task *t)

@@ -36,8 +36,8 @@ static void on_local_subscriptions(struct task *t, void *ctx, const struct kafka
 		struct str name = source->config_resources[i].resource_name;
 
 		if (has_subscription(result->response, name))
-			inventory_add_copied(t, ITEM_CLIENT_METRICS, name, STR("This cluster has a subscription with "
-									       "this name."));
+			inventory_add_copied(t, ITEM_CLIENT_METRICS, name,
+					     STR("This cluster has a subscription with this name."));
 		else
 			inventory_add_not_carried(t, ITEM_CLIENT_METRICS, name,
 						  "This subscription to client metrics is "

@@ -283,8 +283,8 @@ static void on_failure(struct download *d, bool is_read)
 	if (++d->failures < TIER_LOST_AFTER) {
 		tier_job_sleep(job, RETRY_US, open_cursor);
 	} else if (is_read && d->accepts_loss && backup_is_bad_object(job->err)) {
-		tier_job_log(job, LOG_ERROR, "records are missing from the backup, and the restore continues after "
-					     "them",
+		tier_job_log(job, LOG_ERROR,
+			     "records are missing from the backup, and the restore continues after them",
 			     " first_offset=", d->offset, NULL);
 		d->failures = 0;
 		d->lost += min(d->cursor.next, d->end) - d->offset;

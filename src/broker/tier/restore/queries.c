@@ -68,8 +68,8 @@ static void refuse_as_busy(struct restore_query *q)
 
 	wire_init(q->api->response, q->response);
 	reflect_set_number(fields, "error_code", KAFKA_THROTTLING_QUOTA_EXCEEDED);
-	reflect_set_str(fields, "error_message", STR("The broker is busy reading the backup for other requests. Try "
-						     "again."));
+	reflect_set_str(fields, "error_message",
+			STR("The broker is busy reading the backup for other requests. Try again."));
 	end_query(&q->task);
 }
 

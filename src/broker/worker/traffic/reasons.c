@@ -262,8 +262,8 @@ void reasons_note_frame_length(const struct conn *c, uint32_t length)
 	if (c->session.phase == SESSION_EXCHANGE) {
 		begin(&r, "login", c, STR(""));
 		SET(r.message, "One of its SASL messages was too large for listener %s.", listener_name(c));
-		SET(r.advice, "The last message was %u bytes. Use a smaller token, or raise "
-			      "sasl.server.max.receive.size.",
+		SET(r.advice,
+		    "The last message was %u bytes. Use a smaller token, or raise sasl.server.max.receive.size.",
 		    length);
 	} else if (c->traffic.is_identified || c->session.logged_in) {
 		const char *limit = "of socket.request.max.bytes";

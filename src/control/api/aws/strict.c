@@ -159,8 +159,8 @@ bool strict_check_new_cluster(struct call *call, const char *name, const json_t 
 		strict_tolerate(call, "vpcConnectivity.clientAuthentication",
 				"VPC connectivity can be turned on only after the cluster is created.")) &&
 	       (!listeners_ask_for_public_access(spec) ||
-		strict_tolerate(call, "publicAccess", "Public access can be turned on only after the cluster is "
-						      "created.")) &&
+		strict_tolerate(call, "publicAccess",
+				"Public access can be turned on only after the cluster is created.")) &&
 	       check_rules(call, NULL, spec);
 }
 

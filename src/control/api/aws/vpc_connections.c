@@ -44,8 +44,8 @@ bool vpc_connections_check_room(struct call *call, const struct cluster *cluster
 	return json_dumpb(get_connections(cluster), NULL, 0, JSON_COMPACT) +
 			       json_dumpb(call->input, NULL, 0, JSON_COMPACT) <=
 		       CONNECTIONS_BYTES_MAX ||
-	       call_fail(call, API_BAD_REQUEST, NULL, "A cluster's VPC connections and their tags must not exceed 64 "
-						      "KiB.");
+	       call_fail(call, API_BAD_REQUEST, NULL,
+			 "A cluster's VPC connections and their tags must not exceed 64 KiB.");
 }
 
 static bool check_stored(struct call *call)

@@ -216,8 +216,8 @@ static bool check_schema(struct call *call)
 		return call_fail(call, API_BAD_REQUEST, "schema",
 				 "moldau.schema needs either a subject or a definition.");
 	if (has_definition != (record_get(schema, "type") != NULL))
-		return call_fail(call, API_BAD_REQUEST, "type", "The definition and the type of a schema must be given "
-								"together.");
+		return call_fail(call, API_BAD_REQUEST, "type",
+				 "The definition and the type of a schema must be given together.");
 	/* The channel's process looks for an import beside the schema's file, so this could name any file. */
 	if (strcmp(record_text(schema, "type"), "PROTOBUF") == 0 &&
 	    strstr(channel_request_get_schema_definition(request), "../"))

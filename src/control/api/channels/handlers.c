@@ -145,8 +145,8 @@ static bool check_source(struct call *call, const char *topic)
 	if (!cluster)
 		return true;
 	if (!cluster_is_in_state(cluster, "ACTIVE"))
-		return call_fail(call, API_BAD_REQUEST, "clusterArn", "A channel cannot be created while the cluster "
-								      "is in state %s.",
+		return call_fail(call, API_BAD_REQUEST, "clusterArn",
+				 "A channel cannot be created while the cluster is in state %s.",
 				 cluster_get_state(cluster));
 	if (backups_is_closed(cluster))
 		return call_fail(call, API_BAD_REQUEST, "clusterArn", "The cluster's restore has not ended.");

@@ -62,8 +62,7 @@ void handle_create_access_key(struct call *call)
 	if (!access_keys_check_name(call, name) || !call_check_policy(call, "policy", policy, POLICY_OF_IDENTITY))
 		return;
 	if (!make_room_for_key(control)) {
-		call_fail(call, API_BAD_REQUEST, NULL, "There can be at most %d access keys. Revoke one "
-						       "first.",
+		call_fail(call, API_BAD_REQUEST, NULL, "There can be at most %d access keys. Revoke one first.",
 			  KEYS_MAX);
 	} else {
 		int64_t expires_ms = lifetime_s ? clock_os()->wall_ms(clock_os()) + lifetime_s * 1000 : 0;

@@ -40,8 +40,7 @@ static void import_certificate(struct call *call, const char *pem)
 	crypto_os()->hash(DIGEST_SHA256, bytes_of_str(str_of(pem)), digest);
 	record_hex(digest, ID_BYTES, id);
 	if (!json_object_get(records, id) && json_object_size(records) > AUTHORITIES_MAX) {
-		call_fail(call, API_BAD_REQUEST, NULL, "There can be at most %d certificate "
-						       "authorities.",
+		call_fail(call, API_BAD_REQUEST, NULL, "There can be at most %d certificate authorities.",
 			  AUTHORITIES_MAX);
 		return;
 	}

@@ -126,8 +126,8 @@ static bool parse_id(struct call *call, struct uuid *ret)
 	if (!uuid_parse(str_of(call->resource), ret) || uuid_is_zero(ret))
 		return call_fail(call, API_BAD_REQUEST, "backupId", "A backup's id must have 22 characters.");
 	return call->control->tiered_storage ||
-	       call_fail(call, API_BAD_REQUEST, "backupId", "This control plane has no backup store. Configure one "
-							    "with its tiered-storage setting.");
+	       call_fail(call, API_BAD_REQUEST, "backupId",
+			 "This control plane has no backup store. Configure one with its tiered-storage setting.");
 }
 
 static json_t *render_kept(const struct control *control, const json_t *record)

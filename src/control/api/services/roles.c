@@ -156,8 +156,7 @@ void handle_put_provider(struct call *call)
 			  "keySet must be a JSON Web Key Set with an RSA or EC signing key.");
 	} else if (!find_provider(control, url, id) &&
 		   json_object_size(store_records(control->store, STORE_PROVIDERS)) >= PROVIDERS_MAX) {
-		call_fail(call, API_BAD_REQUEST, NULL, "There can be at most %d providers. Remove one "
-						       "first.",
+		call_fail(call, API_BAD_REQUEST, NULL, "There can be at most %d providers. Remove one first.",
 			  PROVIDERS_MAX);
 	} else {
 		json_t *arn = json_sprintf("arn:aws:iam::%s:oidc-provider/%s", control->account_id,

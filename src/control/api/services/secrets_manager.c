@@ -161,8 +161,7 @@ static void add_secret(struct call *call, const char *name)
 static bool check_room(struct call *call)
 {
 	return json_object_size(store_records(call->control->store, STORE_SECRETS)) < SECRETS_MAX ||
-	       call_fail(call, API_INVALID_PARAMETER, NULL, "There can be at most %d secrets. Delete one "
-							    "first.",
+	       call_fail(call, API_INVALID_PARAMETER, NULL, "There can be at most %d secrets. Delete one first.",
 			 SECRETS_MAX);
 }
 

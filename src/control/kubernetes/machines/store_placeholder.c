@@ -36,8 +36,8 @@ static int check_dry_run(struct kubernetes_launcher *k, const json_t *store, con
 		return E_AGAIN;
 	}
 	if (!pod_template_allows_dry_run(record_get(store, "spec.template.spec"))) {
-		snprintf(why, CONTROL_WHY_BYTES, "its pod template has an affinity that prevents the search for "
-						 "another machine");
+		snprintf(why, CONTROL_WHY_BYTES,
+			 "its pod template has an affinity that prevents the search for another machine");
 		return E_AGAIN;
 	}
 	snprintf(pod, sizeof pod, "%s-0", name);

@@ -297,8 +297,7 @@ static void describe_replacement(const struct kubernetes_launcher *k, const stru
 
 	if (control->lost_machine_ms == 0)
 		snprintf(ret, CONTROL_WHY_BYTES,
-			 "pod %s has no machine; if its machine is permanently gone, run `kubectl -n %s delete pvc "
-			 "%s`",
+			 "pod %s has no machine; if its machine is permanently gone, run `kubectl -n %s delete pvc %s`",
 			 pod,
 			 k->objects.api.namespace, record_text(claim, "metadata.name"));
 	else if (!is_volume_replaceable(k, index))
@@ -307,9 +306,8 @@ static void describe_replacement(const struct kubernetes_launcher *k, const stru
 			 "in its zone, or if the volume is gone for good, run `kubectl -n %s delete pvc %s`",
 			 pod, k->objects.api.namespace, record_text(claim, "metadata.name"));
 	else if (obstacle[0])
-		snprintf(ret, CONTROL_WHY_BYTES, "pod %.100s keeps its volume until another machine is available: "
-						 "%.350s",
-			 pod, obstacle);
+		snprintf(ret, CONTROL_WHY_BYTES,
+			 "pod %.100s keeps its volume until another machine is available: %.350s", pod, obstacle);
 	else
 		snprintf(ret, CONTROL_WHY_BYTES, "pod %s has no machine, and gets a new volume after %llu s", pod,
 			 (unsigned long long)(control->lost_machine_ms / 1000));

@@ -169,9 +169,8 @@ void lost_machine_describe(const struct node *node, char *ret)
 		snprintf(ret + len, CONTROL_WHY_BYTES - len, LOST_MACHINE_UNMOUNTED_PLAN,
 			 (unsigned long long)(control->lost_machine_ms / 1000));
 	else if (node->place_obstacle[0])
-		snprintf(ret + len, CONTROL_WHY_BYTES - len, "the volume is kept until another machine is available: "
-							     "%.350s",
-			 node->place_obstacle);
+		snprintf(ret + len, CONTROL_WHY_BYTES - len,
+			 "the volume is kept until another machine is available: %.350s", node->place_obstacle);
 	else if (node->process.is_machine_deleted)
 		snprintf(ret + len, CONTROL_WHY_BYTES - len, "it is next to get a new volume");
 	else

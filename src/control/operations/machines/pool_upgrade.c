@@ -34,8 +34,8 @@ static bool describe_long_copy(const struct node *broker, char *ret)
 
 	if (sum_bytes_of_machine(broker) <= limit_mb * 1000000)
 		return false;
-	snprintf(ret, CONTROL_WHY_BYTES, "the machine of %s stores more than the %llu GB that can be copied at %d MB/s "
-					 "in %llu s%s",
+	snprintf(ret, CONTROL_WHY_BYTES,
+		 "the machine of %s stores more than the %llu GB that can be copied at %d MB/s in %llu s%s",
 		 broker->name, limit_mb / 1000, COPY_MB_PER_S, copy_s, wait_ms > 0 ? "; " LOST_MACHINE_HINT : "");
 	return true;
 }
