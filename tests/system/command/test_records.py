@@ -296,7 +296,7 @@ def test_offsets_are_moved_by_partition_exported_and_imported(cluster, tmp_path)
     for text, said in [
         ("t,0,1\nt,1,x\n", "entry 2"),
         ("t,0,1\nt,7,1\n", "no partition 7"),
-        ("t,0,1\nt,0,2", "second"),
+        ("t,0,1\nt,0,2", "repeats a partition"),
         ("t,0\nt,1,1", "entry 1"),
         ("topic,partition,offset\nt,0,1,000", "more cells"),
         ("topic;partition;offset\nt;0;1.000", "digits only"),

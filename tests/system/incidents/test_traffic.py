@@ -123,7 +123,8 @@ class Shop:
         def agrees():
             nonlocal output
             output = self.cluster.moldau(*shlex.split(command), check=False).stdout
-            return shapes(shown) <= shapes(output)
+            # The manual's reader has a default profile, so the suggested commands there name no cluster.
+            return shapes(shown) <= shapes(re.sub(r" --(bootstrap|command-config) [^\s`]+", "", output))
 
         try:
             wait_for(f"moldau {command} prints what the manual shows", lambda: self.ended.wait(0.2) or agrees())

@@ -209,7 +209,7 @@ def test_the_deletion_of_the_last_credential_lists_the_acls_that_remain(cluster)
         "Allow Describe on Topic logs- (prefixed), from host *", "Allow Read on Group audit (literal), from host *",
         "Allow Read on Topic logs- (prefixed), from host *"]
 
-    _, *advised = deleted.stderr.split('"')[1].split()
+    _, *advised = deleted.stderr.split("`")[1].split()
     assert len(cluster.json(*advised)) == 3
     assert create(cluster, "idler").returncode == 0
     assert "ACL" not in cluster.moldau("users", "delete", "idler").stderr
