@@ -5,7 +5,12 @@
 
 struct commit_position commit_epoch_correct(struct commit_position sent, struct commit_facts facts)
 {
-	if (sent.leader_epoch < 0 || sent.leader_epoch >= facts.first_epoch)
+	if (sent.leader_epoch >= facts.first_epoch)
+		return sent;
+	/* The member had this position before the topic was created (EPOCH-RETRY). */
+	if (facts.was_refused && facts.began_empty)
+		return (struct commit_position){ 0, -1 };
+	if (sent.leader_epoch < 0)
 		return sent;
 	if (mutant(TRUSTS_EPOCH_ZERO))
 		facts.means_epoch_zero = true;

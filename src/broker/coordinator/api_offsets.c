@@ -6,6 +6,7 @@
 #include "group/commit_epoch.h"
 #include "group/consumer.h"
 #include "group/mirrored_offset.h"
+#include "group/refused_commits.h"
 #include "group/smap.h"
 #include "meta/backups.h"
 #include "wire/kafka_error.h"
@@ -63,26 +64,42 @@ static bool began_empty(const struct image *im, const struct image_topic *t)
 	return true;
 }
 
-void api_correct_positions(const struct greq *q, struct offset_commit_op *op)
+static void correct_topic_positions(const struct greq *q, struct offset_commit_op *op, int32_t first, int32_t end)
 {
 	struct commit_facts facts = { .means_epoch_zero = q->means_epoch_zero };
-	struct image_topic t = { .partitions = 0 };
+	struct image_topic t;
 
-	for (int32_t i = 0; i < op->n; i++) {
-		struct offset_commit *o = &op->v[i];
-
+	if (!image_topic_by_id(q->p->im, &op->v[first].topic_id, &t)) {
+		refused_commits_add(q->p->refused_commits, op, first, end);
+		return;
+	}
+	facts.first_epoch = t.origin.first_epoch;
+	facts.began_empty = facts.first_epoch > 0 && began_empty(q->p->im, &t);
+	facts.was_refused = facts.began_empty && refused_commits_contain(q->p->refused_commits, op, first, end);
+	for (struct offset_commit *o = op->v + first; o < op->v + end; o++) {
 		if (o->error != KAFKA_NONE)
 			continue;
-		if (!uuid_eq(&t.id, &o->topic_id)) {
-			must(image_topic_by_id(q->p->im, &o->topic_id, &t));
-			facts.first_epoch = t.origin.first_epoch;
-			facts.began_empty = facts.first_epoch > 0 && began_empty(q->p->im, &t);
-		}
 		struct commit_position sent = { o->offset, o->leader_epoch };
 		struct commit_position stored = commit_epoch_correct(sent, facts);
 
 		o->offset = stored.offset;
 		o->leader_epoch = stored.leader_epoch;
+	}
+}
+
+/* A missing topic has no id, or has no name if the request gave its id. */
+static bool is_same_topic(const struct offset_commit *a, const struct offset_commit *b)
+{
+	return uuid_eq(&a->topic_id, &b->topic_id) && (!uuid_is_zero(&a->topic_id) || str_eq(a->topic, b->topic));
+}
+
+void api_correct_positions(const struct greq *q, struct offset_commit_op *op)
+{
+	for (int32_t first = 0, end; q->p->im && first < op->n; first = end) {
+		end = first + 1;
+		while (end < op->n && is_same_topic(&op->v[first], &op->v[end]))
+			end++;
+		correct_topic_positions(q, op, first, end);
 	}
 }
 

@@ -14,6 +14,7 @@
 #include "broker/coordinator/health/health.h"
 #include "broker/forward.h"
 #include "broker/tier_client/tier_client.h"
+#include "group/refused_commits.h"
 #include "wire/codec.h"
 
 #define FRAME_MAX (FORWARD_GROUPS_MAX + FORWARD_HEAD_MAX)
@@ -482,6 +483,7 @@ void groups_free(struct role_env *env)
 		env->image_unmap(env, p->im);
 	tier_client_free(p->tier);
 	codec_free(p->codec);
+	mem_free(p->refused_commits);
 	mem_free(p);
 	env->role = NULL;
 }
@@ -507,6 +509,7 @@ int groups_start(struct role_env *env)
 	changelog_watch_init(p);
 	txn_process_init(p);
 	p->codec = codec_new(&CODEC_LIMITS);
+	p->refused_commits = mem_alloc(sizeof *p->refused_commits);
 	p->timer = (struct loop_timer){ .fire = on_timer, .user = p };
 	look_at_image(p);
 	env->loop->calls->timer_set(env->loop, &p->timer, TICK_US);

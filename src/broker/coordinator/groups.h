@@ -98,6 +98,7 @@ struct gproc {
 	struct streams_topics streams_topics;
 	struct changelog_watch *changelog_watch;
 	struct group_health *health;
+	struct refused_commits *refused_commits;
 	struct codec *codec;
 	struct tier_client *tier;
 	uint64_t timeout_us;		/* offsets.commit.timeout.ms */

@@ -12,20 +12,25 @@ static const struct {
 	struct commit_position stored;
 } cases[] = {
 	/* A name that has not been used before stores what was sent, as Kafka does. */
-	{ 0, { 0, true, true }, { OFFSET, 0 } },
-	{ 0, { 0, true, false }, { OFFSET, 0 } },
+	{ 0, { 0, true, true, false }, { OFFSET, 0 } },
+	{ 0, { 0, true, false, false }, { OFFSET, 0 } },
 	/* The topic was created again. */
-	{ 0, { 5, true, true }, { 0, -1 } },
-	{ 4, { 5, true, true }, { 0, -1 } },
-	{ 4, { 5, true, false }, { 0, -1 } },
-	{ 5, { 5, true, true }, { OFFSET, 5 } },
-	{ 6, { 5, true, false }, { OFFSET, 6 } },
-	{ -1, { 5, true, true }, { OFFSET, -1 } },
-	{ 0, { 5, true, false }, { OFFSET, -1 } },
+	{ 0, { 5, true, true, false }, { 0, -1 } },
+	{ 4, { 5, true, true, false }, { 0, -1 } },
+	{ 4, { 5, true, false, false }, { 0, -1 } },
+	{ 5, { 5, true, true, false }, { OFFSET, 5 } },
+	{ 6, { 5, true, false, false }, { OFFSET, 6 } },
+	{ -1, { 5, true, true, false }, { OFFSET, -1 } },
+	{ 0, { 5, true, false, false }, { OFFSET, -1 } },
+	/* The same commit was refused while the topic was missing. */
+	{ -1, { 5, true, true, true }, { 0, -1 } },
+	{ 0, { 5, true, false, true }, { 0, -1 } },
+	{ 5, { 5, true, true, true }, { OFFSET, 5 } },
+	{ -1, { 5, false, true, true }, { OFFSET, -1 } },
 	/* It was restored or mirrored, or has had a loss. */
-	{ 0, { 5, false, true }, { OFFSET, 0 } },
-	{ 4, { 5, false, true }, { OFFSET, 4 } },
-	{ 0, { 5, false, false }, { OFFSET, -1 } },
+	{ 0, { 5, false, true, false }, { OFFSET, 0 } },
+	{ 4, { 5, false, true, false }, { OFFSET, 4 } },
+	{ 0, { 5, false, false, false }, { OFFSET, -1 } },
 };
 
 /* -1: all are right. */
