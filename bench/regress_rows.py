@@ -31,6 +31,9 @@ from volumes import VolumeType
 HERE = os.path.dirname(os.path.abspath(__file__))
 TOPIC = "load"
 LARGE_BYTES, LARGE_CONNECTIONS, LARGE_S = 1_000_000, 4, 4
+# Both builds are offered the same 1.6 GB a second. Without a limit, the faster build would reach the disk's backlog
+# limit sooner and wait there longer, and its p99 would count as worse.
+LARGE_INTERVAL_MS = 2.5
 BULK_PARTITIONS, BULK_RECORDS = 100, 300
 COMMITS = 3000
 TLS_BYTES, TLS_REQUESTS = 64 << 10, 4000
@@ -145,6 +148,7 @@ class Rows:
                 until = time.monotonic() + LARGE_S
                 while time.monotonic() < until:
                     waits.append(time_produce(connection, frame))
+                    time.sleep(max(0, LARGE_INTERVAL_MS - waits[-1]) / 1000)
             return waits
 
         with self.cluster(build, LARGE_CONNECTIONS, 1, {"durability": "replicated"}) as system, \
@@ -249,6 +253,6 @@ CLIENT_ROWS: dict[str, tuple[str, Callable[[Rows, str], Figures]]] = {
     "tls": ("requests of 64 KiB over TLS", Rows.tls),
     "failover": ("kill -9 of a broker", Rows.failover),
     # These leave the disk with work to do, so they come last.
-    "large": ("one broker, replicated, 1 MB requests at full speed", Rows.large),
+    "large": ("one broker, replicated, 1 MB requests at up to 1.6 GB/s", Rows.large),
     "beside-bulk": ("a small record beside a bulk writer", Rows.beside_bulk),
 }
