@@ -14,7 +14,7 @@
 
 /* options: moldau-acls.1 */
 static const struct cli_option options[] = {
-	{ "topic", true, "NAME", "a topic, a prefix with a final *, or * for all; may be given several times" },
+	{ "topic", true, "NAME", "a topic; a trailing * makes it a prefix, and * alone means all; repeatable" },
 	{ "group", true, "NAME", "a consumer group; may be given several times" },
 	{ "transactional-id", true, "NAME", "a transactional id; may be given several times" },
 	{ "cluster-resource", false, NULL, "the cluster itself; --cluster without a name means this too" },
@@ -25,7 +25,7 @@ static const struct cli_option options[] = {
 	{ "deny-principal", true, "PRINCIPAL", "add, remove: who is denied; may be given several times" },
 	{ "principal", true, "PRINCIPAL", "list: only the ACLs of this principal" },
 	{ "host", true, "ADDRESS",
-	  "the client's address or a CIDR range (to add, the default is *); may be given several times" },
+	  "the client's address or a CIDR range (default for add: *); may be given several times" },
 	{ "operation", true, "NAME", "Read, Write, Create, Delete, Alter, Describe, DescribeConfigs, AlterConfigs, "
 				     "IdempotentWrite or All; may be given several times" },
 	{ "producer", false, NULL, "add, remove: the operations that a producer needs" },

@@ -27,7 +27,7 @@ static const struct cli_option options[] = {
 	  "reset: to the first record at or after this time, such as 2026-12-23T10:30:00 (UTC)" },
 	{ "shift-by", true, "N", "reset: move the committed offset forward by N, or back if N is negative" },
 	{ "dry-run", false, NULL, "reset, import, resend: only show what would be done" },
-	{ "lag-seconds", false, NULL, "describe: also show the age of the first record that is not committed" },
+	{ "lag-seconds", false, NULL, "describe: also show the age of the record at the committed offset" },
 	{ "all", false, NULL, "dead-letters: include dead-letter records that were already resent" },
 	{ "count", true, "N", "dead-letters: list at most N (default 100)" },
 	{ "letter", true, "PARTITION:OFFSET", "resend: only this dead-letter record; may be given several times" },

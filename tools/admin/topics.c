@@ -23,9 +23,9 @@
 /* options: moldau-topics.1 */
 static const struct cli_option options[] = {
 	{ "partitions", true, "N",
-	  "create, add-partitions: total number of partitions (for create, default: the broker's)" },
+	  "create, add-partitions: total number of partitions (default for create: num.partitions)" },
 	{ "replication-factor", true, "N",
-	  "create, move: replicas of each partition (for create, default: the broker's)" },
+	  "create, move: replicas of each partition (default for create: the broker's setting)" },
 	{ "config", true, "NAME=VALUE", "create, alter: a setting of the topic; may be given several times" },
 	{ "reset", true, "NAME", "alter: revert this setting to the broker's default; may be given several times" },
 	{ "if-not-exists", false, NULL, "create: succeed if the topic already exists" },
@@ -44,7 +44,7 @@ static const struct cli_option options[] = {
 	{ "as", true, "NEW", "restore: restore into a new topic with this name" },
 	{ "keep-as", true, "NAME", "restore: keep the existing topic under this name" },
 	{ "yes", false, NULL,
-	  "delete, restore: do not ask before deleting a changelog topic or rolling back an existing topic" },
+	  "delete, restore: do not ask for confirmation" },
 	{ "force", false, NULL,
 	  "restore: roll back a topic that is in use; fences group members and aborts transactions" },
 	{ "replace", false, NULL,

@@ -37,7 +37,7 @@ static const struct cli_option options[] = {
 	{ "allow-open-access", false, NULL,
 	  "allow removing a Deny ACL or a topic's last ACL, even if that grants access" },
 	{ "allow-lockout", false, NULL,
-	  "allow changes that lock out this command's user, or all clients without ACLs" },
+	  "allow changes that lock you out, or lock out all clients that have no ACLs" },
 	{ "registry", true, "URL", "the schema registry, if it is not the cluster's or the profile's" },
 	CLI_COMMON
 };

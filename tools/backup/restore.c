@@ -9,7 +9,7 @@
 /* options: moldau-restore.1 */
 static const struct cli_option options[] = {
 	{ "config", true, "FILE",
-	  "a file with the object store settings; this command then runs the restore, not the cluster" },
+	  "run the restore from this machine, with the object store settings in this file" },
 	{ "set", true, "NAME=VALUE", "override a setting in the --config file; may be given several times" },
 	{ "from", true, "ID", "the backup's id, if the object store contains several" },
 	{ "at", true, "TIME", "use the last restore point before this time, in ISO 8601 or as an age such as 15m" },

@@ -34,7 +34,7 @@ static const struct cli_option options[] = {
 	{ "overwrite", true, "NAME", "apply, install: discard edits made on the hosts to this setting or file" },
 	{ "new-disk", false, NULL, "apply, install: let a host whose data is lost start on an empty disk" },
 	{ "old-volume", false, NULL,
-	  "apply, install: accept a new machine's data as this cluster's while the quorum is down" },
+	  "apply, install: use a new machine's existing volume even if the quorum is down and cannot verify it" },
 	{ "provisional", false, NULL, "install, restart: keep the previous files until commit or rollback" },
 	{ "ssh", true, "COMMAND",
 	  "init, apply, add, replace, remove, renew, update, pull, rotate: "

@@ -277,7 +277,7 @@ static const struct cli_verb verbs[] = {
 	{ "pause", 1, 1, "NAME", "pause mirroring; the topics stay read-only" },
 	{ "resume", 1, 1, "NAME", "resume a paused mirror" },
 	{ "set-aside", 1, 1, "NAME --to DIRECTORY",
-	  "after create --adopt: save the records that the source lacks, and remove them here" },
+	  "move local records that the source lacks into files, after create --adopt" },
 };
 
 static int run_mirror_command(const struct cli *c)

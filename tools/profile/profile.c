@@ -246,7 +246,7 @@ static int delete_profile(const struct cli *c, json_t *file)
 static const struct cli_verb verbs[] = {
 	{ "create", 1, 1, "NAME", "create a profile" },
 	{ "set", 1, 1, "NAME", "change a profile" },
-	{ "use", 0, 1, "NAME|--none", "choose the default profile" },
+	{ "use", 0, 1, "NAME|--none", "choose the current profile, which commands use by default" },
 	{ "list", 0, 0, "", "list profiles" },
 	{ "describe", 0, 1, "[NAME]", "show a profile" },
 	{ "delete", 1, 1, "NAME", "delete a profile" },

@@ -16,7 +16,7 @@
 
 /* options: moldau-schemas.1 */
 static const struct cli_option options[] = {
-	{ "version", true, "N", "show, delete: this version (default: show the latest, delete all)" },
+	{ "version", true, "N", "show, delete: this version (default: the latest for show, all for delete)" },
 	{ "id", true, "N", "show: the schema with this id, instead of a subject's" },
 	{ "type", true, "TYPE", "register, check: avro, protobuf or json (default: by the file's extension)" },
 	{ "reference", true, "NAME=SUBJECT[:N]",

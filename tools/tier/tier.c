@@ -10,7 +10,7 @@
 
 /* options: moldau-tier.1 */
 static const struct cli_option options[] = {
-	{ "config", true, "FILE", "check: a broker's settings, or the file of moldau-control --tiered-storage" },
+	{ "config", true, "FILE", "check: a broker's settings file, or moldau-control's --tiered-storage file" },
 	{ "set", true, "NAME=VALUE", "check: override a setting in the --config file; may be given several times" },
 	{ "force", false, NULL, "take-over: proceed even if another copy of this cluster may still be running" },
 	{ "partition", true, "N", "accept-loss, discard: only this partition" },
