@@ -24,7 +24,7 @@ struct commit_facts {
 	int32_t first_epoch;		/* of the topic's present history */
 	bool began_empty;		/* it was created at first_epoch, so no record of it has a lower one */
 	bool means_epoch_zero;		/* the client's library sends 0 only for records of that epoch */
-	bool was_refused;		/* this very commit, while the topic was missing (refused_commits.h) */
+	bool was_refused;		/* this very commit, while the topic was missing */
 };
 
 /* The position to store for the one that a client has sent. */

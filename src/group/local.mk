@@ -25,7 +25,6 @@ GROUP_SOURCES += src/group/streams/describe.c src/group/streams/heartbeat.c src/
 	src/group/streams/lost_state.c src/group/streams/lost_state.h
 GROUP_SOURCES += src/group/share_letter.c src/group/share_letter.h src/group/exchange.c
 GROUP_SOURCES += src/group/commit_epoch.c src/group/commit_epoch.h
-GROUP_SOURCES += src/group/refused_commits.c src/group/refused_commits.h
 src_group_libgroup_a_SOURCES = $(GROUP_SOURCES)
 PURE_LIBS += src/group/libgroup.a
 check_LIBRARIES += src/group/libgroupm.a

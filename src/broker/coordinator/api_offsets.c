@@ -3,10 +3,10 @@
 
 #include "base/assert.h"
 #include "broker/coordinator/api_group.h"
+#include "broker/coordinator/refused_commits.h"
 #include "group/commit_epoch.h"
 #include "group/consumer.h"
 #include "group/mirrored_offset.h"
-#include "group/refused_commits.h"
 #include "group/smap.h"
 #include "meta/backups.h"
 #include "wire/kafka_error.h"
@@ -75,7 +75,7 @@ static void correct_topic_positions(const struct greq *q, struct offset_commit_o
 	}
 	facts.first_epoch = t.origin.first_epoch;
 	facts.began_empty = facts.first_epoch > 0 && began_empty(q->p->im, &t);
-	facts.was_refused = facts.began_empty && refused_commits_contain(q->p->refused_commits, op, first, end);
+	facts.was_refused = facts.began_empty && refused_commits_check(q->p->refused_commits, op, first, end);
 	for (struct offset_commit *o = op->v + first; o < op->v + end; o++) {
 		if (o->error != KAFKA_NONE)
 			continue;

@@ -12,9 +12,9 @@
 #include "broker/coordinator/api_txn.h"
 #include "broker/coordinator/changelog_watch.h"
 #include "broker/coordinator/health/health.h"
+#include "broker/coordinator/refused_commits.h"
 #include "broker/forward.h"
 #include "broker/tier_client/tier_client.h"
-#include "group/refused_commits.h"
 #include "wire/codec.h"
 
 #define FRAME_MAX (FORWARD_GROUPS_MAX + FORWARD_HEAD_MAX)

@@ -1,7 +1,8 @@
 # The coordinator process: groups and transactions.
 noinst_LIBRARIES += src/broker/libgroups.a
 src_broker_libgroups_a_SOURCES = %D%/groups.c %D%/groups.h %D%/groups_topic.c %D%/runtime.c %D%/runtime.h %D%/load.c \
-	%D%/group_coordinator.c %D%/api_group.c %D%/api_group.h %D%/api_offsets.c %D%/pattern.c %D%/pattern.h \
+	%D%/group_coordinator.c %D%/api_group.c %D%/api_group.h %D%/api_offsets.c \
+	%D%/refused_commits.c %D%/refused_commits.h %D%/pattern.c %D%/pattern.h \
 	%D%/api_topic_users.c \
 	%D%/api_txn.c %D%/api_txn.h %D%/api_txn_admin.c %D%/api_txn_offsets.c %D%/txn_call.h %D%/txn_coordinator.c \
 	%D%/txn_barrier.c %D%/txn_completion.c %D%/txn_link.c %D%/txn_markers.c %D%/api_consumer.c \

@@ -86,8 +86,6 @@ def test_a_commit_without_an_epoch_counts_as_the_start_if_it_was_refused_before_
     refuse(12, {})
     cluster.moldau("topics", "create", "sink")
 
-    assert [commit(offset, member) for offset in (11, 11, 5)] == [0, 0, 5]
-    member = join(cluster, member["member_id"])
-    assert commit(11, member) == 11
+    assert [commit(offset, member) for offset in (11, 11, 5, 11)] == [0, 0, 5, 11]
     call_as(cluster, JAVA, "LeaveGroup", 2, member_id=member["member_id"])
     assert commit(12, {}) == 12
