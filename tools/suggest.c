@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/strings.h"
 #include "base/text.h"
 
 #define OPENING "`moldau "
@@ -79,6 +80,24 @@ static bool have_same_meaning(const struct cli_command *suggested, const char *w
 	return strcmp(given->value_name, wanted->value_name) == 0;
 }
 
+static void print_option(FILE *to, const char *word, const char *value)
+{
+	char *quoted = suggest_quote(value);
+
+	printable_print(to, " %s %s", word, quoted);
+	mem_free(quoted);
+}
+
+static void print_cluster_properties(FILE *to)
+{
+	const char *property;
+
+	for (int i = 0; (property = cli_values(running.line, "property", i)) != NULL; i++)
+		if (str_has_prefix(str_of(property), STR("bootstrap.servers=")) ||
+		    str_has_prefix(str_of(property), STR("moldau.cluster=")))
+			print_option(to, "--property", property);
+}
+
 static void print_options(FILE *to, const char *command_name)
 {
 	const struct cli_command *suggested = running.groups ? command_find(running.groups, command_name) : NULL;
@@ -86,13 +105,11 @@ static void print_options(FILE *to, const char *command_name)
 	for (const char *const *word = cluster_options; suggested && *word; word++) {
 		const char *value = cli_value(running.line, *word + strlen("--"), NULL);
 
-		if (!value || !have_same_meaning(suggested, *word))
-			continue;
-		char *quoted = suggest_quote(value);
-
-		printable_print(to, " %s %s", *word, quoted);
-		mem_free(quoted);
+		if (value && have_same_meaning(suggested, *word))
+			print_option(to, *word, value);
 	}
+	if (suggested && have_same_meaning(suggested, "--property"))
+		print_cluster_properties(to);
 }
 
 static bool chooses_cluster(const char *suggestion, size_t len)

@@ -4,8 +4,8 @@
  * A user who ran `moldau topics list --profile staging` and is told to run `moldau health` would ask the default
  * cluster, or worse, change it. So each "`moldau ...`" in a message gets the options with which the user chose the
  * cluster, as far as the suggested command has them. That includes messages from brokers, which cannot know those
- * options. A suggestion that already chooses a cluster is left alone. --property is never repeated, because it may
- * hold a password.
+ * options. A suggestion that already chooses a cluster is left alone. A --property is repeated only if it names the
+ * cluster, because another one may hold a password.
  */
 #ifndef TOOLS_SUGGEST_H
 #define TOOLS_SUGGEST_H

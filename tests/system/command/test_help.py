@@ -61,6 +61,7 @@ def test_help_has_examples_that_are_understood():
     (["-b", "kafka-1:9092"], " --bootstrap kafka-1:9092"),
     (["--profile", "bob's; x"], " --profile 'bob'\\''s; x'"),
     (["--cluster", "shop", "-X", "sasl.password=secret"], " --cluster shop"),
+    (["-X", "bootstrap.servers=kafka-1:9092"], " --property 'bootstrap.servers=kafka-1:9092'"),
 ])
 def test_a_suggested_command_names_the_cluster_that_the_user_named(given, repeated):
     assert f"`moldau transactions hanging{repeated}`" in moldau("transactions", "abort", "orders", *given).stderr
