@@ -62,7 +62,7 @@ static void explain_offline(struct finder *f, const struct survey_partition *p, 
 	char detail[PROBLEM_DETAIL_BYTES];
 	struct text t = text_open(detail, sizeof detail);
 
-	problem_format(&t, is_elsewhere ? "broker {number} had its last copy in another log directory; restore that, "
+	problem_format(&t, is_elsewhere ? "broker {number} had its last copy in another log directory; bring it back, "
 					  "or run `moldau brokers accept-loss {number}`" :
 					  "{number}",
 		       &(struct problem){ .number = id }, -1);

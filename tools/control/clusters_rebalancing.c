@@ -42,7 +42,8 @@ void clusters_print_rebalancing_rules(const json_t *rules)
 
 	if (!rules)
 		return;
-	printable_line(stdout, "%-10s begin in the hours %s UTC", "copies", record_text(rules, "copyHours"));
+	printable_line(stdout, "%-10s may start only during the hours %s UTC", "copies", record_text(rules,
+												     "copyHours"));
 	for (size_t i = 0; i < json_array_size(patterns); i++)
 		printable_line(stdout, "%-10s %s", "excluded", json_string_value(json_array_get(patterns, i)));
 }

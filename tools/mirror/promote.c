@@ -129,7 +129,7 @@ static void print_verdict(const struct check_mirror_response *response, int32_t 
 		       "Follow the warnings, or add --accept-not-carried-over.\n",
 		       unconfirmed, unconfirmed == 1 ? " that is" : "s that are");
 	else
-		puts("\nA promotion would go ahead. Read the warnings first.");
+		puts("\nNothing blocks a promotion, but read the warnings first.");
 }
 
 int mirror_check(struct kc *k, const struct cli *c)

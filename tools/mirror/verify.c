@@ -51,10 +51,11 @@ static void print_totals(const struct cli *c, const struct totals *totals)
 		admin_command_print(c, json_incref(notable), (const char *const[]){
 			"topic", "partition", "state", "equal", "compacted", "not_copied", "reason", NULL });
 	json_decref(notable);
-	printf("%d of %d partitions are equal. Checksums match for %lld offsets; compaction prevented the comparison "
-	       "of %lld.\n",
-	       totals->finished - totals->unequal, totals->finished, (long long)totals->equal,
-	       (long long)totals->compacted);
+	printf("%d of %d partitions are equal. Checksums match for %lld offsets.\n", totals->finished - totals->unequal,
+	       totals->finished, (long long)totals->equal);
+	if (totals->compacted > 0)
+		printf("%lld offsets could not be compared, because compaction has changed them.\n",
+		       (long long)totals->compacted);
 	if (totals->not_copied > 0)
 		printf("The source has up to %lld more records, which are not copied.\n",
 		       (long long)totals->not_copied);

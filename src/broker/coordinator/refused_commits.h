@@ -18,7 +18,8 @@
 
 struct refused_commits {		/* zeroed: empty */
 	struct refused_commit {
-		uint64_t sender, offsets;	/* hashes: of the group, member, generation and topic; of the positions */
+		uint64_t sender, offsets;	/* hashes: of the group, member,
+		generation and topic; of the positions */
 	} slots[REFUSED_COMMITS_SLOTS];
 };
 

@@ -150,7 +150,7 @@ void shard_group_problems(struct shard *s, const struct lag_watch *watch, struct
 		if (tallies[kind].warnings == 0)
 			continue;
 		wording_count(&text, tallies[kind].warnings, "partition");
-		text_printf(&text, ", with a lag of %lld there", (long long)tallies[kind].lag);
+		text_printf(&text, ", with a lag of %lld", (long long)tallies[kind].lag);
 		problem.code = problem_of[kind];
 		on_problem(ctx, &problem);
 	}
@@ -168,7 +168,7 @@ static void add_owner(struct text *out, const struct position *position)
 		return;
 	text_add(out, "; ");
 	wording_client(out, position->owner->client_id, position->owner->client_host);
-	text_add(out, " holds it");
+	text_add(out, " is the assigned consumer");
 }
 
 static const char *tell_loss(struct text *out, enum lag_loss loss)

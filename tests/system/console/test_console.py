@@ -56,7 +56,7 @@ def test_a_warning_shows_in_the_api_the_command_and_the_console():
                              "auto.offset.reset": "earliest"})
         consumer.subscribe(["t"])
         consumer.commit(wait_for("a record", lambda: consumer.poll(1), 60), asynchronous=False)
-        message = f"group {MARKUP} is stuck in 1 partition, with a lag of 8 there"
+        message = f"group {MARKUP} is stuck in 1 partition, with a lag of 8"
         wait_for("stateInfo", lambda: cluster.info().get("StateInfo") == {
             "Code": "GROUP_STALLED", "Message": f"warning: {message}"}, 90)
         assert message in plane.clusters("list").stdout and message in cluster.moldau("health")

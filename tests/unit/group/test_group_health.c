@@ -773,10 +773,11 @@ Test(history, one_stuck_partition_is_named_to_those_who_may_see_its_topic)
 		commit(0, end, "billing-1", 2);
 		run_round(end);
 	}
-	cr_assert_str_eq(t.problems, "group_stalled: 1 partition, with a lag of 1361 there");
+	cr_assert_str_eq(t.problems, "group_stalled: 1 partition, with a lag of 1361");
 	cr_assert(report().topics->findings_n == 1 && report().topics->findings->record_offset == 39);
 	cr_assert_str_eq(report().topics->findings->message.p,
-			 "Partition 1 of t has been at offset 39 for 4 minutes; billing-1 on 10.0.0.7 holds it.");
+			 "Partition 1 of t has been at offset 39 for 4 minutes; billing-1 on 10.0.0.7 is the assigned "
+			 "consumer.");
 	cr_assert(str_is(report().topics->partitions[0].status, "keeping_up"));
 	t.hides_topic = true;
 	cr_assert_eq(report().topics_n, 0);
@@ -823,7 +824,7 @@ Test(history, notes_of_any_content_load_and_only_sound_ones_are_a_finding)
 			run_round(100);
 		(void)report();
 		if (i % 4 == 0 && i % 50 != 49)
-			cr_assert_str_eq(t.problems, "group_stalled: 1 partition, with a lag of 61 there");
+			cr_assert_str_eq(t.problems, "group_stalled: 1 partition, with a lag of 61");
 		arena_reset(&t.arena);
 	}
 	buf_release(&value);
