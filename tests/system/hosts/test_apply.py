@@ -81,12 +81,14 @@ def test_valid_settings_with_which_clients_fail_stay_on_no_host():
 
 
 @isolated_with_users
-def test_install_changes_the_port_of_the_clients_with_a_warning():
+def test_install_changes_the_port_of_the_clients_only_when_that_is_allowed():
     host, own = World().set_up(options=PATIENT)[0], Path("shop/host-1/broker.conf")
     own.write_text(own.read_text().replace(":9092", ":9029"))
     moldau("hosts", "update", "shop")
     assert "They use port 9092" in fails("apply")
-    assert "They use port 9092" in host.install("shop/host-1.tar", "--restart").stderr
+    refused = host.install("shop/host-1.tar", "--restart", check=False)
+    assert refused.returncode == 1 and "They use port 9092" in refused.stderr and "--allow-lockout" in refused.stderr
+    host.install("shop/host-1.tar", "--restart", "--allow-lockout")
     assert "admin" in moldau("users", "list", "--command-config", "shop/admin.properties", "--bootstrap",
                              "10.0.0.1:9029").stdout
 
@@ -214,7 +216,7 @@ def test_a_key_that_the_bucket_refuses_replaces_none_that_works():
     hosts[1].run("echo '# By hand.' >>/etc/moldau/s3.credentials")
     assert "both here and on the host" in fails("pull")
     shutil.copy("right", "shop/host-2/s3.credentials")
-    assert apply().count("the bucket, health") == 3
+    assert apply().count("bucket, health") == 3
     assert "By hand" in Path("shop/host-2/s3.credentials").read_text()
     world.check_logs()
 

@@ -73,7 +73,8 @@ def test_the_backup_is_offered_before_a_loss_and_its_last_point_named_afterwards
     wait_for_problem(cluster, "partition_copy_missing")
     said = cluster.moldau("health", check=False).stdout
     assert said.index("topics restore") < said.index("accept-loss")
-    cluster.moldau("topics", "restore", "payments", "--at", re.search(r"--at (\S+)`", said)[1], "--yes")
+    point = re.search(r"--at (\S+) --bootstrap ", said)[1]
+    cluster.moldau("topics", "restore", "payments", "--at", point, "--yes")
     assert values(cluster, "payments") == [b"old"] * 3
 
     printed = as_json(cluster, "brokers", "accept-loss", "1")["point_ms"]

@@ -237,7 +237,7 @@ Test(rlog, a_lost_end_is_no_torn_tail)
 			continue;
 		}
 		cr_expect_eq(open_log(&w, why), E_DAMAGED);
-		cr_expect(strstr(why, "was acknowledged") && strstr(why, "accept-loss"), "%s", why);
+		cr_expect(strstr(why, "acknowledged") && strstr(why, "accept-loss"), "%s", why);
 		cr_assert_eq(w.disk.disk.calls->open(&w.disk.disk, "/q/accept-loss", DISK_CREATE, &file), OK);
 		w.disk.disk.calls->close(&w.disk.disk, file);
 		reopen(&w, false);
