@@ -10,6 +10,7 @@
 #include "careless/careless.h"
 #include "log/inspect.h"
 #include "part/recovery/damage.h"
+#include "tiers.h"
 
 #define INSPECT_EVERY_US (20 * MS)
 #define CRC_POSITION 17			/* in a batch; Kafka's format has no checksum for the bytes before it */
@@ -216,6 +217,8 @@ static void damage_file(struct broker *b, const char *directory, const char *nam
 	if (size == 0 || !one_in(3)) {
 		trace("disks", "FAULT: b%d loses %s", b->id, path.s);
 		count(removed_files);
+		if (log_name_is(name, ".log", &base))
+			tiers_note_removed_file(b, &victim.topic_id, victim.partition, (int64_t)base);
 		must(d->calls->unlink(d, path.s) == OK);
 		must(d->calls->sync_dir(d, directory) == OK);
 		return;

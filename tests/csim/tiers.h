@@ -104,6 +104,8 @@ void tiers_before_restore(const struct partition *all);
 bool tiers_were_restored(void);
 /* The store has lost an object with these offsets. */
 void tiers_note_loss(const struct tier_key *key, int64_t start, int64_t end);
+/* A fault has removed the segment file with this base offset from a broker's disk. */
+void tiers_note_removed_file(const struct broker *b, const struct uuid *topic_id, int32_t partition, int64_t base);
 /* Whether the operator may give up what the node has as unreadable: faults have destroyed every copy of it. */
 bool tiers_is_loss_final(struct partition *p);
 void tiers_on_delete(const char *key);

@@ -21,6 +21,10 @@ struct seen {				/* of a partition */
 	bool has_losses, was_discarded;
 	struct meta_tier restored;	/* the node that the last restore has brought back */
 	int64_t verified_end[BROKERS_MAX];	/* below it, a broker may have found an object before it was lost */
+	struct {
+		bool is_set;
+		int64_t base;
+	} removed_by_fault[BROKERS_MAX];	/* the segment file that a broker's disk has lost last */
 };
 
 struct range {
@@ -142,6 +146,16 @@ void tiers_note_loss(const struct tier_key *key, int64_t start, int64_t end)
 	}
 }
 
+void tiers_note_removed_file(const struct broker *b, const struct uuid *topic_id, int32_t partition, int64_t base)
+{
+	for (const struct partition *p = world.partitions; p < world.partitions + world.n_partitions; p++) {
+		if (!uuid_eq(&p->topic->id, topic_id) || p->index != partition)
+			continue;
+		seen_of(p)->removed_by_fault[b->id - 1].is_set = true;
+		seen_of(p)->removed_by_fault[b->id - 1].base = base;
+	}
+}
+
 static void find_recoverable(struct partition *p, const struct tier_entry *segment, const char *key, void *ctx)
 {
 	const struct meta_part *part = quorum_partition(p);
@@ -180,6 +194,10 @@ static void check_dropped_segments(const struct broker *b, struct partition *p, 
 
 	if (!seen_of(p)->has_losses || restores > 0 || !before->online || range.start >= range.end ||
 	    before->view.generation != view->generation)
+		return;
+	/* A broker that starts its log after a file that its disk has lost removes nothing. */
+	if (seen_of(p)->removed_by_fault[b->id - 1].is_set &&
+	    seen_of(p)->removed_by_fault[b->id - 1].base == before->view.local_log_start)
 		return;
 	(void)objects_walk(p, tiers_node(p), find_missing, &range);
 	if (range.matches)
