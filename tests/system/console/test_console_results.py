@@ -167,7 +167,7 @@ def test_revisions_are_compared_by_the_values_that_take_effect():
             const [done] = arguments, select = document.querySelector('[name=base]');
             select.value = '1';
             select.dispatchEvent(new Event('input'));
-            setTimeout(() => done(select.dispatchEvent(new Event('change'))), 300);""")
+            requestAnimationFrame(() => done(select.dispatchEvent(new Event('change'))));""")
         browser.see("  # two days\n  log.retention.hours=1  (overridden below)\n− log.retention.hours=1\n"
                     "+ log.retention.hours = 48", ".diff")
         browser.click("Configurations")
