@@ -38,6 +38,17 @@ static void add_partition(struct totals *totals, const struct verify_mirror_resp
 		totals->unequal++;
 }
 
+/*
+ * A partition counts as equal when no difference was found, which is also true of a mirror that has copied nothing.
+ * Operators give up the source on this command's word, so it needs one matching checksum, unless the topics are empty.
+ */
+static bool has_compared_nothing(const struct totals *totals)
+{
+	bool are_topics_empty = totals->finished > 0 && totals->compacted == 0 && totals->not_copied == 0;
+
+	return totals->equal == 0 && totals->unequal == 0 && !are_topics_empty;
+}
+
 static void print_totals(const struct cli *c, const struct totals *totals)
 {
 	json_t *notable = json_array(), *row;
@@ -51,8 +62,11 @@ static void print_totals(const struct cli *c, const struct totals *totals)
 		admin_command_print(c, json_incref(notable), (const char *const[]){
 			"topic", "partition", "state", "equal", "compacted", "not_copied", "reason", NULL });
 	json_decref(notable);
-	printf("%d of %d partitions are equal. Checksums match for %lld offsets.\n", totals->finished - totals->unequal,
-	       totals->finished, (long long)totals->equal);
+	if (has_compared_nothing(totals))
+		puts("Nothing could be compared. Verify again when the mirror has copied new records.");
+	else
+		printf("%d of %d partitions are equal. Checksums match for %lld offsets.\n",
+		       totals->finished - totals->unequal, totals->finished, (long long)totals->equal);
 	if (totals->compacted > 0)
 		printf("%lld offsets could not be compared, because compaction has changed them.\n",
 		       (long long)totals->compacted);
@@ -100,13 +114,14 @@ int mirror_verify(struct kc *k, const struct cli *c)
 						 .topic = STR(""), .offset = -1, .end = -1 };
 	struct totals totals = { .rows = json_array() };
 	int status = verify_all(k, &request, &totals);
+	bool is_equal = totals.unequal == 0 && !has_compared_nothing(&totals);
 
 	if (status == CLI_OK && cli_json(c))
-		cli_print_json(json_pack("{s:s, s:b, s:O}", "name", c->args[1], "equal", totals.unequal == 0,
+		cli_print_json(json_pack("{s:s, s:b, s:O}", "name", c->args[1], "equal", is_equal,
 					 "partitions", totals.rows), JSON_INDENT(2));
 	else if (status == CLI_OK)
 		print_totals(c, &totals);
 	json_decref(totals.rows);
 	mirror_release_topics(&names);
-	return status == CLI_OK && totals.unequal > 0 ? CLI_FAILED : status;
+	return status == CLI_OK && !is_equal ? CLI_FAILED : status;
 }
