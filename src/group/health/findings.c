@@ -309,12 +309,10 @@ static void tell_churn(struct text *out, const struct rebalance_churn *churn)
 	text_add(out, " in ");
 	wording_duration(out, churn->period_ms);
 	text_add(out, ". ");
-	if (churn->culprit_times > 1) {
-		wording_count(out, churn->culprit_times, "time");
-		text_add(out, ", ");
-	} else {
+	if (churn->culprit_times > 1)
+		text_printf(out, "In %d of these cases, ", churn->culprit_times);
+	else
 		text_add(out, "The last time, ");
-	}
 	rebalance_describe(&churn->culprit, out);
 	text_add(out, ".");
 }

@@ -175,8 +175,8 @@ INCIDENTS = {
     "billing": ("group_stalled", r"Partition 1 of orders has been at offset 39 for \d+ \w+; billing-1 on [\d.]+ holds"),
     "analytics": ("group_falling_behind",
                   r"Partition 0 of clicks is \d+ \w+ behind .*; analytics-1 on [\d.]+ is the assigned consumer"),
-    "shipping": ("group_rebalancing", r"times, shipping-2 on [\d.]+ sent no heartbeat for 3 seconds"),
-    "reports": ("group_rebalancing", r"times, reports-1 on [\d.]+ .* exceeded its poll interval of 3 seconds"),
+    "shipping": ("group_rebalancing", r"cases, shipping-2 on [\d.]+ sent no heartbeat for 3 seconds"),
+    "reports": ("group_rebalancing", r"cases, reports-1 on [\d.]+ .* exceeded its poll interval of 3 seconds"),
     "ledger": ("group_blocked", r"Partition 0 of payments waits at offset 6 for a transaction of producer \d+ that has "
                                 r"been open for \d+ \w+\. Its transactional id is checkout-7\."),
 }

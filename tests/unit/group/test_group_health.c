@@ -670,9 +670,9 @@ Test(history, a_client_that_returns_on_its_connection_has_exceeded_its_poll_inte
 		leave("slow", NULL);
 	}
 	cr_assert_str_eq(report().findings->message.p,
-			 "The group keeps rebalancing: members have dropped out 3 times in 91 seconds. 3 times, slow "
-			 "on 10.0.0.7 left and came back without a restart, so it probably exceeded its poll interval "
-			 "of 30 seconds.");
+			 "The group keeps rebalancing: members have dropped out 3 times in 91 seconds. In 3 of these "
+			 "cases, slow on 10.0.0.7 left and came back without a restart, so it probably exceeded its "
+			 "poll interval of 30 seconds.");
 	pass_time(WINDOW_MS);
 	cr_assert_eq(report().findings_n, 0);
 }
