@@ -172,7 +172,8 @@ class Applications:
 
 # The group of each incident, the code of its finding, and what that says.
 INCIDENTS = {
-    "billing": ("group_stalled", r"Partition 1 of orders has been at offset 39 for \d+ \w+; billing-1 on [\d.]+ holds"),
+    "billing": ("group_stalled", r"Partition 1 of orders has been at offset 39 for \d+ \w+; billing-1 on [\d.]+ is the "
+                                 r"assigned consumer"),
     "analytics": ("group_falling_behind",
                   r"Partition 0 of clicks is \d+ \w+ behind .*; analytics-1 on [\d.]+ is the assigned consumer"),
     "shipping": ("group_rebalancing", r"cases, shipping-2 on [\d.]+ sent no heartbeat for 3 seconds"),
