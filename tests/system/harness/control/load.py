@@ -121,11 +121,14 @@ class Load:
         self.producing = False
         self.producer.join()
         wait_for("all is consumed", lambda: self.errors or all(
-            self.consumed[p][-1] == self.acknowledged[p][-1] for p in range(PARTITIONS)), 60)
+            self.consumed[p][-1][1] == self.acknowledged[p][-1][1] for p in range(PARTITIONS)), 60)
         self.consuming = False
         for thread in self.consumers:
             thread.join()
         assert not self.errors
         for p in range(PARTITIONS):
-            assert self.acknowledged[p] == list(enumerate(range(p, self.sent, PARTITIONS)))
-            assert self.consumed[p] == self.acknowledged[p]
+            expected = enumerate(range(p, self.sent, PARTITIONS))
+            for record, consumed, acknowledged in zip(expected, self.consumed[p], self.acknowledged[p], strict=True):
+                assert consumed == record, f"partition {p}: consumed {consumed} instead of {record}"
+                # librdkafka reports no offset if only a later batch's response shows that this one was stored.
+                assert acknowledged in (record, (None, record[1])), f"partition {p}: {acknowledged} is not {record}"
