@@ -132,7 +132,7 @@ def check_streams_group(site, _):
 
 def move_to_store(cluster, offset):
     """Writes more than two segments, and waits until only the store has the records up to `offset`."""
-    mirrors.fill(cluster, "archive", [b"%02d" % n * 20000 for n in range(60)])
+    mirrors.fill(cluster, "archive", [b"%02d" % n * 20000 for n in range(60)], **{"enable.idempotence": True})
     wait_for("the local segments are deleted",
              lambda: mirrors.list_offset(cluster, "archive", mirrors.EARLIEST_LOCAL) > offset, 90)
 
@@ -144,7 +144,9 @@ def write_tiered_topic(site):
 
 def check_tiered_topic(site, _):
     move_to_store(site.cluster, 60)
-    assert read(site.cluster, "archive") == [(n, b"%02d" % (n % 60) * 20000) for n in range(120)]
+    records = read(site.cluster, "archive")
+    expected = [(n, b"%02d" % (n % 60) * 20000) for n in range(120)]
+    assert records == expected, [(offset, value[:2]) for offset, value in records]
 
 
 def copy_through_mirror(site, end):
