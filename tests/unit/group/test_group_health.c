@@ -703,7 +703,7 @@ Test(history, a_rolling_restart_a_batch_job_and_one_lost_host_are_no_finding)
 		join("flaky");
 		leave("flaky", NULL);
 	}
-	cr_assert(strstr(report().findings->message.p, "3 times, flaky on 10.0.0.7 left."));
+	cr_assert(strstr(report().findings->message.p, "In 3 of these cases, flaky on 10.0.0.7 left."));
 }
 
 Test(history, is_bounded_and_keeps_text_as_text)
