@@ -117,8 +117,9 @@ int mirror_verify(struct kc *k, const struct cli *c)
 	bool is_equal = totals.unequal == 0 && !has_compared_nothing(&totals);
 
 	if (status == CLI_OK && cli_json(c))
-		cli_print_json(json_pack("{s:s, s:b, s:O}", "name", c->args[1], "equal", is_equal,
-					 "partitions", totals.rows), JSON_INDENT(2));
+		cli_print_json(json_pack("{s:s, s:b, s:O}", "name", c->args[1], "equal", is_equal, "partitions",
+					 totals.rows),
+			       JSON_INDENT(2));
 	else if (status == CLI_OK)
 		print_totals(c, &totals);
 	json_decref(totals.rows);
