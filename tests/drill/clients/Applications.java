@@ -70,6 +70,7 @@ public class Applications extends Thread {
         producer.beginTransaction();
         try {
             producer.send(record);
+            producer.flush();       // or the commit can overtake the record; see docs/reference/clients.md
             repeatAfterTimeout(producer::commitTransaction);
             reportResult(record, null);
         } catch (KafkaException error) {
