@@ -26,6 +26,7 @@ JOIN_TIMEOUT_S = 305       # Java waits max.poll.interval.ms and 5 s for the res
 # The errors that these clients show when a broker stops. docs/reference/clients.md explains each.
 ERRORS_OF_CLIENTS = {
     "kafka-python consumer": "KafkaConnectionError",
+    "librdkafka 2.0 consumer": "Subscribed topic not available: .*Unknown topic",
 }
 
 
