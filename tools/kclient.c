@@ -349,7 +349,8 @@ static void report_unreachable(const struct kc *k, int err, bool is_kafka_tool)
 		cli_error(what, NULL, "Check --bootstrap-server. A listener with TLS or SASL needs --command-config.");
 		return;
 	}
-	cli_error(what, NULL, is_refused ? "Check the --command-config file." : k->failure.was_open ?
+	cli_error(what, NULL, is_refused ? "Check the --command-config file and any -X options." :
+		  k->failure.was_open ?
 		  "Is that the port for Kafka clients? Name another one with --bootstrap HOST:PORT. "
 		  "A port with TLS needs --command-config." :
 		  "Is the cluster running (moldau dev)? Name another broker with --bootstrap HOST:PORT. "

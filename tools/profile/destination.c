@@ -44,8 +44,8 @@ void destination_add_options(const struct cli *c, const char *config_path, struc
 	for (int i = 0; (pair = cli_values(c, "property", i)) != NULL; i++) {
 		size_t len = strcspn(pair, "=");
 
-		if (len == 0 || !pair[len])
-			refuse("-X takes NAME=VALUE", pair, "`man moldau` lists the client properties.");
+		if (len == 0 || !pair[len])	/* it is not repeated, since it may contain a password */
+			refuse("-X takes NAME=VALUE", NULL, "`man moldau` lists the client properties.");
 		properties_set(&config->properties, pair, len, pair + len + 1);
 	}
 	if (cli_has(c, "registry"))

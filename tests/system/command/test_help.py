@@ -65,3 +65,8 @@ def test_help_has_examples_that_are_understood():
 ])
 def test_a_suggested_command_names_the_cluster_that_the_user_named(given, repeated):
     assert f"`moldau transactions hanging{repeated}`" in moldau("transactions", "abort", "orders", *given).stderr
+
+
+def test_a_mistyped_property_is_not_repeated():
+    refused = moldau("topics", "list", "-X", "sasl.password:secret")
+    assert refused.returncode == 2 and "NAME=VALUE" in refused.stderr and "secret" not in refused.stderr
