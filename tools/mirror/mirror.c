@@ -49,7 +49,7 @@ int mirror_report_refusal(const char *what, int16_t code, struct str message)
 	if ((code == KAFKA_INVALID_CONFIG || code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) && message.len > 0) {
 		snprintf(detail, sizeof detail, "%.*s", (int)message.len, message.p);
 		cli_error(what, detail, code == KAFKA_INVALID_CONFIG ? "Check the --source-config file." :
-			  "`moldau mirror describe` lists the mirror's topics, including those that are not copied.");
+			  "`moldau mirror describe NAME` lists a mirror's topics, including those not copied.");
 		return CLI_FAILED;
 	}
 	if (code == KAFKA_CLUSTER_AUTHORIZATION_FAILED)

@@ -421,11 +421,14 @@ int mirror_promote(struct kc *k, const struct cli *c)
 	mirror_release_topics(&names);
 	if (status != CLI_OK || cli_json(c))
 		return status == CLI_OK ? mirror_describe(k, c) : status;
+	char next[MIRROR_REASON_BYTES] = "Clients can write to this cluster now.";
+
+	if (findings > 0)
+		(void)snprintf(next, sizeof next, "Read the warnings before clients move. `moldau mirror check %s` "
+						  "shows whether the source still receives records.",
+			       c->args[1]);
 	suggest_line(stdout, "Promoted %d topic%s of the mirror %s. %s", progress.topics,
-		     progress.topics == 1 ? "" : "s", c->args[1],
-		     findings > 0 ? "Read the warnings before clients move. `moldau mirror check` shows "
-				    "whether the source still receives records." :
-				    "Clients can write to this cluster now.");
+		     progress.topics == 1 ? "" : "s", c->args[1], next);
 	return CLI_OK;
 }
 
