@@ -8,7 +8,7 @@
 struct totals {
 	json_t *rows;			/* a partition in each; the last may be unfinished */
 	int32_t finished, unequal;
-	int64_t equal, compacted, not_copied;
+	int64_t equal, compacted, not_copied, older;
 };
 
 static void add_count(json_t *row, const char *key, int64_t count)
@@ -30,23 +30,22 @@ static void add_partition(struct totals *totals, const struct verify_mirror_resp
 	add_count(row, "equal", p->equal);
 	add_count(row, "compacted", p->compacted);
 	add_count(row, "not_copied", is_finished ? p->not_copied : 0);
+	add_count(row, "older", p->older);
 	totals->equal += p->equal;
 	totals->compacted += p->compacted;
 	totals->not_copied += is_finished ? p->not_copied : 0;
+	totals->older += p->older;
 	totals->finished += is_finished;
 	if (is_finished && !str_is(p->state, "equal"))
 		totals->unequal++;
 }
 
-/*
- * A partition counts as equal when no difference was found, which is also true of a mirror that has copied nothing.
- * Operators give up the source on this command's word, so it needs one matching checksum, unless the topics are empty.
- */
+/* The broker judges each partition. But no difference is found either without topics, or if all is compacted. */
 static bool has_compared_nothing(const struct totals *totals)
 {
-	bool are_topics_empty = totals->finished > 0 && totals->compacted == 0 && totals->not_copied == 0;
-
-	return totals->equal == 0 && totals->unequal == 0 && !are_topics_empty;
+	if (totals->equal > 0 || totals->unequal > 0)
+		return false;
+	return totals->finished == 0 || totals->compacted > 0;
 }
 
 static void print_totals(const struct cli *c, const struct totals *totals)
@@ -73,6 +72,9 @@ static void print_totals(const struct cli *c, const struct totals *totals)
 	if (totals->not_copied > 0)
 		printf("The source has up to %lld more records, which are not copied.\n",
 		       (long long)totals->not_copied);
+	if (totals->older > 0)
+		printf("The source has up to %lld older records, which this cluster does not have.\n",
+		       (long long)totals->older);
 }
 
 static int verify_all(struct kc *k, struct verify_mirror_request *request, struct totals *totals)

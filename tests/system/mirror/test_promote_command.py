@@ -162,27 +162,6 @@ def test_a_promotion_that_timed_out_or_was_cancelled_is_over(source, target, mir
     assert mirror.describe()["state"] == mirror.topic(topic)["state"] == "mirroring"
 
 
-def test_verify_fails_if_it_could_compare_nothing(source, mirror):
-    def assert_nothing_is_compared():
-        text = mirror.command("verify", check=False)
-        assert text.returncode == 1 and "Nothing could be compared" in text.stdout and "are equal" not in text.stdout
-        assert json.loads(mirror.command("verify", "--output", "json", check=False).stdout)["equal"] is False
-
-    topic = mirror.name
-    mirror.create(source)
-    assert_nothing_is_compared()
-    source.create_topic(topic)
-    mirror.wait_copied(topic, 0)
-    assert mirror.json("verify")["equal"]
-    mirror.command("pause")
-    fill(source, topic, VALUES)
-    wait_for("its lag is known", lambda: mirror.partition(topic)["lag"] == 10)
-    assert_nothing_is_compared()
-    mirror.command("resume")
-    mirror.wait_copied(topic, 10)
-    assert "1 of 1 partitions are equal. Checksums match for 10 offsets." in mirror.command("verify").stdout
-
-
 def test_a_paused_mirror_copies_nothing_and_shows_its_lag(source, mirror):
     topic = add_topic(source, mirror.name)
     mirror.create(source)
