@@ -19,11 +19,9 @@ struct verification {
 };
 
 /* The source's topics and partitions that this cluster lacks count too, or an incomplete copy would be equal. */
-static int32_t count_partitions(const struct task *t, const struct task_topic *topic)
+static int32_t count_partitions(const struct task_topic *topic)
 {
-	if (!topic->is_chosen && !t->chooses_all)
-		return 0;
-	return max(topic->partitions, topic->source_partitions_n);
+	return topic->is_chosen ? max(topic->partitions, topic->source_partitions_n) : 0;
 }
 
 static int compare_names(const void *a, const void *b)
@@ -50,7 +48,7 @@ static void find_first_partition(struct task *t)
 	if (t->topics_n > 1)
 		qsort((void *)t->topics, (size_t)t->topics_n, sizeof(void *), compare_names);
 	for (int32_t i = 0; i < t->topics_n; i++) {
-		v->response.partitions_total += count_partitions(t, t->topics[i]);
+		v->response.partitions_total += count_partitions(t->topics[i]);
 		if (str_cmp(t->topics[i]->name, r->topic) < 0)
 			v->topic = i + 1;
 		if (str_eq(t->topics[i]->name, r->topic) && r->partition > 0)
@@ -164,7 +162,7 @@ static void set_range(struct task *t, struct verification *v)
 /* False: the response is complete. */
 static bool begin_partition(struct task *t, struct verification *v)
 {
-	while (v->topic < t->topics_n && v->index >= count_partitions(t, t->topics[v->topic])) {
+	while (v->topic < t->topics_n && v->index >= count_partitions(t->topics[v->topic])) {
 		v->topic++;
 		v->index = 0;
 	}
@@ -238,8 +236,13 @@ static void respond(struct task *t)
 void verify_serve(struct request *q)
 {
 	static task_step *const steps[] = {
-		topics_load, choose_topics, task_open_source, survey_read_metadata, find_first_partition,
-		verify_partitions, NULL,
+		topics_load,
+		task_open_source,
+		survey_read_metadata,
+		choose_topics,
+		find_first_partition,
+		verify_partitions,
+		NULL,
 	};
 
 	request_run_on_mirror(q, ((const struct verify_mirror_request *)q->message)->name, steps, respond);

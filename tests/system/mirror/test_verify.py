@@ -72,6 +72,7 @@ def test_topics_and_partitions_that_the_target_lacks_are_unverified(source, targ
     mirror.wait_copied(copied, 10)
     assert "already exists" in find_unverified(mirror)[taken, 0]
     assert not find_unverified(mirror, copied)
+    assert list(find_unverified(mirror, f"{mirror.name}-.*")) == list(find_unverified(mirror, taken)) == [(taken, 0)]
     mirror.command("pause")
     new = add_topic(source, f"{mirror.name}-c")
     source.moldau("topics", "add-partitions", copied, "--partitions", "2")
@@ -121,3 +122,15 @@ def test_a_topics_own_records_are_expected_only_after_the_promotion(source, targ
     mirror.command("promote", promoted, "--force")
     fill(target, promoted, VALUES)
     assert find_unverified(mirror) == {(adopted, 0): "This cluster has records that the source lacks."}
+
+
+def test_a_topic_that_the_source_gets_after_the_promotion_is_not_reported_as_copied(source, mirror):
+    topic = add_topic(source, f"{mirror.name}-a")
+    mirror.create(source)
+    mirror.wait_copied(topic, 10)
+    mirror.command("promote")
+    assert mirror.command("check", check=False).returncode == 0
+    new = add_topic(source, f"{mirror.name}-b")
+    assert list(find_unverified(mirror)) == [(new, 0)]
+    checked = mirror.command("check", check=False)
+    assert checked.returncode == 1 and "does not copy new topics" in checked.stdout

@@ -362,6 +362,8 @@ static void judge_any_topic(struct task *t, const struct task_topic *topic)
 		return;
 	if (topic->conflict.len >= 0)
 		inventory_add_not_carried(t, ITEM_TOPIC, topic->name, "%s", topic->conflict.p);
+	else if (topic_is_new(topic) && t->definition->stored.state == MIRROR_PROMOTED)
+		inventory_add_not_carried(t, ITEM_TOPIC, topic->name, "A promoted mirror does not copy new topics.");
 	else
 		inventory_add_copied(t, ITEM_TOPIC, topic->name, STR(""));
 }
