@@ -111,14 +111,6 @@ bool health_may_show(const struct control *control, const struct caller *caller,
 	return allowed;
 }
 
-/* A broker does not know that its cluster is managed, and so advises what the control plane already does. */
-static const char *choose_advice(const listed_problem *problem)
-{
-	if (str_is(problem->code, "broker_down"))
-		return "The control plane heals the broker. The cluster's operations show the progress.";
-	return problem->advice.p;
-}
-
 static json_t *integer_or_null(int64_t value)
 {
 	return value < 0 ? json_null() : json_integer(value);
@@ -134,7 +126,7 @@ json_t *health_to_json(const struct problem_list *list)
 		json_array_append_new(details, json_pack("{s:s?, s:s?, s:s?, s:s?, s:o, s:o, s:o, s:s?, s:s?, s:s}",
 			"code", p->code.p, "severity", p->severity.p, "subject", p->subject.p, "name", p->name.p,
 			"number", integer_or_null(p->number), "reported_by", integer_or_null(p->reporter),
-			"since_ms", integer_or_null(p->since_ms), "message", p->message.p, "advice", choose_advice(p),
+			"since_ms", integer_or_null(p->since_ms), "message", p->message.p, "advice", p->advice.p,
 			"scope", problem_is_of_application(p) ? "application" : "cluster"));
 	}
 	return details;

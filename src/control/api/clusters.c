@@ -97,6 +97,18 @@ static void drop_hidden_problems(const struct call *call, const struct cluster *
 	list->n = kept;
 }
 
+/* A broker does not know that its cluster is managed, and so advises what the control plane already does. */
+static json_t *describe_problems(const struct problem_list *list)
+{
+	static const char advice[] = "The control plane heals the broker. The cluster's operations show the progress.";
+	json_t *details = health_to_json(list);
+
+	for (int32_t i = 0; i < list->n; i++)
+		if (str_is(list->v[i].code, "broker_down"))
+			json_object_set_new(json_array_get(details, (size_t)i), "advice", json_string(advice));
+	return details;
+}
+
 /* What the control plane itself has to say comes first. MSK's codes are in upper case. */
 static void add_problems(const struct call *call, const struct cluster *cluster, json_t *out)
 {
@@ -106,7 +118,7 @@ static void add_problems(const struct call *call, const struct cluster *cluster,
 	health_list(cluster, &list);
 	drop_hidden_problems(call, cluster, &list);
 	if (list.n > 0)
-		json_object_set_new(out, "moldauProblems", health_to_json(&list));
+		json_object_set_new(out, "moldauProblems", describe_problems(&list));
 	const listed_problem *first = find_present_problem(&list);
 
 	if (first && !record_get(out, "stateInfo")) {

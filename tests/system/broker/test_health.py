@@ -133,7 +133,7 @@ def test_a_bundle_has_what_a_report_needs_and_no_secret(replicated, tmp_path):
     cluster.create_topic("orders", replicas=2)
     cluster.moldau("produce", "orders", stdin="confidential\n")
     cluster.brokers[2].kill()
-    health.wait_for_problem(cluster, "broker_down")
+    assert health.wait_for_problem(cluster, "broker_down")["advice"].startswith("Start it"), "nothing heals it"
     logs = tmp_path / "lo[g]s"
     logs.mkdir()
     (logs / "large.log").write_bytes(b"old\n" + b"x" * (4 << 20))
