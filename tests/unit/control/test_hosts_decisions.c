@@ -84,3 +84,16 @@ Test(hosts_decisions, each_host_changes_once_in_a_safe_order_and_no_failure_is_p
 		cr_assert_eq(decide_next_step(hosts, HOSTS).host, -1);
 	}
 }
+
+Test(hosts_decisions, health_counts_only_once_no_other_lost_host_waits)
+{
+	struct host_state hosts[] = { { .is_ready = false }, { .is_ready = false }, { .is_ready = true } };
+
+	for (int turn = 0; turn < 3; turn++) {
+		struct next_step step = decide_next_step(hosts, 3);
+
+		cr_assert_eq(step.host, turn);
+		cr_assert_eq(step.skips_health, turn == 0);
+		hosts[turn].is_changed = true;
+	}
+}

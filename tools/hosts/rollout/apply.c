@@ -304,12 +304,13 @@ static void protect_working_host(const struct directory *d, const struct invento
 			   "Repair the host first. To continue without that host, name each other host with --host.");
 }
 
-static void change_host(struct application *a, struct target *t, const char *done)
+static void change_host(struct application *a, struct target *t, bool skips_health, const char *done)
 {
 	const struct rollout_change change = {
 		.installs = true,
 		.restarts = needs_full_restart(a, t),
 		.needs_login = true,
+		.skips_health = skips_health,
 		.options = a->install_options,
 	};
 
@@ -345,7 +346,7 @@ static void change_hosts(struct application *a)
 
 		if (step.suspect >= 0)
 			protect_working_host(&a->d, t->host, a->targets[step.suspect].host);
-		change_host(a, t, done);
+		change_host(a, t, step.skips_health, done);
 		states[step.host].is_changed = true;
 		states[step.host].fails = a->has_quorum && !(t->passed & CHECK_RECORD);
 		done = hosts_enumerate(done, hosts_format("%d", t->host->node));

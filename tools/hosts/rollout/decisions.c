@@ -67,6 +67,13 @@ struct next_step decide_next_step(const struct host_state *hosts, int n)
 		if (step.host < 0 || find_urgency(&hosts[i]) < find_urgency(&hosts[step.host]))
 			step.host = i;
 	}
+	/*
+	 * The errors that a lost host causes change by themselves: its broker is unreachable at first, and down once
+	 * its session has expired. While such a host waits for its turn, they would count against the change.
+	 */
+	for (int i = 0; i < n; i++)
+		if (i != step.host && !hosts[i].is_changed && !hosts[i].is_ready)
+			step.skips_health = true;
 	if (step.host < 0 || !hosts[step.host].is_ready)
 		return step;
 	/* A change that has not made one host work goes only to hosts that fail too, since it may be the cause. */

@@ -31,6 +31,7 @@ struct host_state {
 struct next_step {
 	int host;			/* the index of the one to change; -1: all are changed */
 	int suspect;			/* stop instead if this one takes no record while that one does; -1: go on */
+	bool skips_health;		/* the cluster's health says nothing about this host's change */
 };
 
 struct next_step decide_next_step(const struct host_state *hosts, int n);

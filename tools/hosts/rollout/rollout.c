@@ -227,6 +227,8 @@ bool rollout_change_host(const struct directory *d, const struct inventory_host 
 		checks = check_before(&step);
 	if (step.found->has_quorum && change->needs_login)
 		checks |= CHECK_LOGIN;
+	if (change->skips_health)
+		checks &= ~(unsigned)CHECK_HEALTH;
 	if (!make_change(&step, change, is_provisional))
 		return false;
 	if (!pass_checks(&step, checks)) {

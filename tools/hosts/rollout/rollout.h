@@ -24,6 +24,7 @@ struct rollout_change {
 	bool installs;			/* the host's archive, with the restarts that its settings need */
 	bool restarts;			/* all its daemons */
 	bool needs_login;		/* the login must work afterwards, even if it did not before */
+	bool skips_health;		/* see struct next_step */
 	const char *options;		/* for `install`, each after a space */
 };
 
