@@ -1,5 +1,5 @@
 """Testcontainers fixtures for Moldau: `bootstrap_servers` of one broker, and `msk`, a boto3 client. See
-docs/start/testcontainers.md.
+docs/start/ci.md.
 
 pip install testcontainers boto3 confluent-kafka pytest && pytest
 """

@@ -498,7 +498,7 @@ def test_tiered_storage_with_a_key_a_web_identity_and_a_pod_identity(site, s3_ce
                                 "tieredStorage.prefix=new"], capture_output=True, text=True, timeout=600, check=False)
         assert "cannot change while a cluster uses them" in moved.stderr
 
-        irsa, pod_identity = manual_values("Without stored keys on Kubernetes", "reference/store.md")[1::2]
+        irsa, pod_identity = manual_values("Without stored keys on Kubernetes", "operating/bucket.md")[1::2]
         for file, credentials in ((irsa, {"webIdentity": {"roleArn": ROLE_ARN, "stsEndpoint": s3.url}}),
                                   (pod_identity, {"podIdentity": {"url": f"{s3.url}/v1/credentials"}})):
             old_keys = list(s3.keys)

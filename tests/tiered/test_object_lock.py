@@ -1,4 +1,4 @@
-"""Object Lock and delete markers, against MinIO (docs/operating/backup-bucket.md). Started by `run`."""
+"""Object Lock and delete markers, against MinIO (docs/operating/backup.md). Started by `run`."""
 
 import concurrent.futures
 import os
@@ -113,7 +113,7 @@ def test_the_newest_point_stays_locked_and_comes_back_from_behind_delete_markers
     for key in set(s3.objects()) - set(padding):
         s3.remove(key)
     (tmp_path / "broker.conf").write_text("".join(f"{name}={value}\n" for name, value in store.items()))
-    (script,) = shell_blocks(TOP / "docs/operating/backup-bucket.md", "run by tests/tiered/test_object_lock.py")
+    (script,) = shell_blocks(TOP / "docs/operating/backup.md", "run by tests/tiered/test_object_lock.py")
     done = subprocess.run(["bash", "-e", "-c", script], cwd=tmp_path, capture_output=True, text=True, timeout=120,
                           env={"PATH": f"{BUILD}:/usr/bin:/bin"}, check=False)
     assert done.returncode == 0 and "is intact" in done.stdout, done.stdout + done.stderr

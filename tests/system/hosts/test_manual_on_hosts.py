@@ -11,7 +11,7 @@ from harness.manual import examples
 from harness.tiered import s3_mock
 
 LABEL = "run by tests/system/hosts/test_manual_on_hosts.py"
-PAGES = ("hosts/setup.md", "hosts/security.md", "hosts/maintenance.md", "recovery/lost-host.md",
+PAGES = ("hosts/setup.md", "hosts/maintenance.md", "recovery/lost-host.md",
          "operating/bucket.md", "recovery/restoring-a-cluster.md")
 
 

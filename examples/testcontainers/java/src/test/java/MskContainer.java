@@ -8,7 +8,7 @@ import org.testcontainers.containers.GenericContainer;
 import org.testcontainers.containers.wait.strategy.Wait;
 import org.testcontainers.utility.DockerImageName;
 
-/** Amazon MSK's API at {@link #getEndpoint}, with the key test:test. See docs/start/testcontainers.md. */
+/** Amazon MSK's API at {@link #getEndpoint}, with the key test:test. See docs/start/ci.md. */
 public final class MskContainer extends GenericContainer<MskContainer> {
     private static final int API_PORT = 9080;
     /** One for each listener of each broker. */
