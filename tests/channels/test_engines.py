@@ -139,7 +139,7 @@ def test_the_manuals_steps_make_a_table_with_holes_safe(warehouse, cluster, name
     warehouse.call_catalog(table, {"requirements": [], "updates": [
         {"action": "remove-snapshots", "snapshot-ids": [snapshot["snapshot-id"]]} for snapshot in snapshots[5:-1]]})
     assert "5 snapshots" in channel.restart({}).wait_code("snapshots_detached")["message"]
-    protect, expire, unprotect = read_statements("reference/earlier-releases.md", "A table from 0.6.0", table)
+    protect, expire, unprotect = read_statements("reference/releases.md", "A table from 0.6.0", table)
     warehouse.spark(protect)
     list_upkeep(warehouse, table, 0)["Trino's expire_snapshots"]()
     warehouse.spark(expire), warehouse.spark(unprotect)
