@@ -80,6 +80,22 @@ static int reap_folder(struct part_table *t, struct part_record *r, uint32_t slo
 	return err == E_NOENT ? OK : err ? err : E_AGAIN;
 }
 
+/*
+ * A directory that the checkpoint names and that is missing after a power loss counts as damage, if the replica has
+ * been assigned to this broker again by then. So the entry goes first. One checkpoint omits all replicas that are being
+ * deleted, and a large deletion does not write one for each.
+ *
+ * The deletion continues if the checkpoint fails, since it may be what makes room on a full disk.
+ */
+static void drop_checkpoint_entry(struct part_table *t, const struct uuid *topic_id, int32_t partition)
+{
+	if (!log_ckpt_find(&t->ckpt, topic_id, partition))
+		return;
+	log_ckpt_forget(&t->ckpt, topic_id, partition);
+	t->ckpt_names_removed = true;
+	(void)!part_checkpoint(t, false);
+}
+
 int part_slot_reap(struct part_table *t, uint32_t slot)
 {
 	struct part_record *r = part_record(t, slot);
@@ -102,13 +118,12 @@ int part_slot_reap(struct part_table *t, uint32_t slot)
 	part_unlock(t, r, held, &wake);
 	part_tell(t, slot, wake | part_wakes_others(t, r));
 	part_checkpoint_cancel(t, slot);
+	drop_checkpoint_entry(t, &topic_id, partition);
 	bool is_kept = part_damage_state(t, slot) == PART_DAMAGE_DISCARD && part_has_diverged(t, slot);
 
 	err = is_kept ? part_rename_aside(t, slot) : reap_folder(t, r, slot);
 	if (err)
 		return err;
-	t->ckpt_names_removed |= log_ckpt_find(&t->ckpt, &topic_id, partition) != NULL;
-	log_ckpt_forget(&t->ckpt, &topic_id, partition);
 	part_set_life(r, PART_FREE);
 	return OK;
 }

@@ -188,10 +188,31 @@ static bool is_superseded(struct agent *a, const char *directory, const struct u
 	return spare_can_copy(a->m, p) && p->isr.n >= min(p->replicas.n, max(p->min_isr, 2));
 }
 
+struct stored_checkpoint {
+	bool is_read;
+	int err;
+	struct log_ckpt entries;
+};
+
+/*
+ * The storage process drops a stray's entry with its next checkpoint. If the directory went before that, and the
+ * replica were assigned to this broker again, it would count as damaged.
+ */
+static bool has_left_checkpoint(struct agent *a, struct stored_checkpoint *c, const struct uuid *id, int32_t partition)
+{
+	if (!c->is_read)
+		c->err = log_ckpt_read(a->env->disk, a->env->log_dir, &c->entries);
+	c->is_read = true;
+	if (c->err)
+		return c->err == E_NOENT;
+	return !log_ckpt_find(&c->entries, id, partition);
+}
+
 /* Returns how many others stay. */
 static uint32_t delete_obsolete_strays(struct agent *a)
 {
 	uint32_t deleted = 0, superseded = 0, left = 0;
+	struct stored_checkpoint checkpoint = { .is_read = false };
 	char line[64], topic[LOG_PATH_MAX];
 	int32_t partition;
 	struct buf names;
@@ -209,11 +230,13 @@ static uint32_t delete_obsolete_strays(struct agent *a)
 		    mark_for_deletion(a, name, topic, partition, &id))
 			deleted++;
 		else if (is_superseded(a, topic, &id, partition) && touch_kept_file(a, name, 0) == E_NOENT &&
+			 has_left_checkpoint(a, &checkpoint, &id, partition) &&
 			 mark_for_deletion(a, name, topic, partition, &id))
 			superseded++;
 		else
 			left++;
 	}
+	log_ckpt_release(&checkpoint.entries);
 	buf_release(&names);
 	/* Also if there were none: the agent before this one may have died after its renames. */
 	atomic_store(bell_word(a->env->bells, BELL_SWEEP), 1);

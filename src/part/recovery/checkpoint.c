@@ -522,8 +522,8 @@ int part_checkpoint(struct part_table *t, bool clean)
 }
 
 /*
- * A replica that was moved away may still be in the checkpoint when it is moved back, as after a crash that followed
- * its deletion. Its new directory would then count as having lost the records that the entry names.
+ * A replica that was moved away may still be in the checkpoint when it is moved back: the disk was full at its
+ * deletion, or an operator removed it. Its new directory would then count as having lost the records of the entry.
  */
 int part_checkpoint_forget_former(struct part_table *t, uint32_t slot, struct part_record *r)
 {

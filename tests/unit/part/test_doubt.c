@@ -611,6 +611,48 @@ Test(doubt, a_replica_that_a_reassignment_brings_back_has_lost_nothing)
 	down(&w);
 }
 
+static int delete_replica(struct world *w)
+{
+	int err;
+
+	part_slot_delete(w->t, w->slot);
+	while ((err = part_slot_reap(w->t, w->slot)) == E_AGAIN)
+		continue;
+	return err;
+}
+
+/* After a reassignment that another one has superseded, the metadata does not say that the replica is new. */
+Test(doubt, a_deletion_that_a_crash_ends_anywhere_is_not_damage_when_the_replica_returns)
+{
+	for (uint64_t crash_at = 1, is_deleted = false; !is_deleted; crash_at++) {
+		struct world w = { 0 };
+
+		write_records(&w, RECORDS_IN_CHECKPOINT);
+		w.disk->fail_in = crash_at;
+		w.disk->fail_err = E_IO;
+		w.disk->fail_stays = true;
+		is_deleted = delete_replica(&w) == OK;
+		w.disk->fail_in = 0;
+		bool has_directory = md_find(w.disk, "/d/t-0") != NULL;
+
+		cr_assert_eq(reboot_with_journal(&w), OK, "call %d", (int)crash_at);
+		cr_assert_eq(part_damage_state(w.t, w.slot), PART_INTACT, "call %d", (int)crash_at);
+		cr_assert_eq(view(&w).end, has_directory ? 2 : 0, "call %d", (int)crash_at);
+		down(&w);
+	}
+}
+
+Test(doubt, a_replica_is_deleted_although_the_disk_is_too_full_for_a_checkpoint)
+{
+	struct world w = { 0 };
+
+	write_records(&w, RECORDS_IN_CHECKPOINT);
+	w.disk->full = true;
+	cr_assert_eq(delete_replica(&w), OK);
+	cr_expect_null(md_find(w.disk, "/d/t-0"));
+	down(&w);
+}
+
 Test(doubt, a_log_that_has_lost_only_its_topic_id_is_intact)
 {
 	struct world w = { 0 };
