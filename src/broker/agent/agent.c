@@ -653,6 +653,13 @@ static bool may_publish(const struct agent *a, uint64_t now_us)
 {
 	if (atomic_load(bell_word(a->env->bells, BELL_TABLE_UNVERIFIED)) && !mutant(SERVES_UNVERIFIED_TABLE))
 		return false;
+
+	/*
+	 * This may be an old machine beside its replacement, waiting for the id. With an image, its other processes
+	 * would report in backup rounds and run restores and mirrors in the name of the registered broker.
+	 */
+	if (!a->published && !a->registered && agent_trust(a) == AGENT_OTHER_DIRECTORY)
+		return false;
 	return now_us >= a->publish_us;
 }
 

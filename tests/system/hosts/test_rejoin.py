@@ -7,8 +7,8 @@ import textwrap
 from pathlib import Path
 
 from harness.cluster import wait_for
-from harness.isolated import isolated_with_users
-from harness.machines import PATIENT, TOP, Application, World, moldau, wait_healthy
+from harness.isolated import isolated_with_users, sh
+from harness.machines import PATIENT, TOP, Application, World, can_write_to_quorum, install_all, moldau, wait_healthy
 from harness.manual import examples
 from harness.timing import scaled
 
@@ -227,4 +227,56 @@ def test_three_new_machines_found_no_cluster_and_bring_the_old_one_back_from_its
     moldau("topics", "delete", "single", "--yes")
     check_new_secret_needs_new_archive(world, machines[2])
     wait_healthy()
+    world.check_logs()
+
+
+@isolated_with_users
+def test_an_old_machine_that_boots_beside_its_replacement_gets_no_vote_and_loses_no_record():
+    """It has no boot script, and its own /etc/hosts still leads the host's name to itself."""
+    names = "127.0.0.1 localhost\n10.0.0.1 h1\n10.0.0.2 h2\n10.0.0.3 h3\n"
+    Path("names").write_text(names)
+    sh("mount --bind names /etc/hosts")
+    world = World()
+    hosts = [world.add(f"10.0.0.{number}", f"h{number}") for number in (1, 2, 3)]
+    moldau("hosts", "init", "shop", "h1", "h2", "h3", *PATIENT)
+    moldau("profile", "use", "shop")
+    for host in hosts:
+        host.unpack_bundle()
+    install_all(hosts)
+    application = Application()
+    application.wait_for_progress()
+
+    old = hosts[2]
+    old.power_off()
+    old.name = "old"
+    for path in Path("names"), hosts[0].file("etc/hosts"), hosts[1].file("etc/hosts"):
+        path.write_text(names.replace("10.0.0.3", "10.0.0.13"))
+    new = world.add("10.0.0.13", "h3")
+    new.unpack_bundle()
+    shutil.copy("shop/host-3.tar", new.file("root/host.tar"))
+    Boot(new, "moldau hosts rejoin /root/host.tar --volume /").finish()
+    write_single_copies()
+
+    old.boot()
+    wait_for("the old broker waits", lambda: "waiting for its session to end" in old.log(), 60)
+    application.wait_for_progress()
+    wait_healthy()
+
+    # The old quorum node does not make a majority with host 1.
+    new.run("/etc/init.d/moldau-quorum stop")
+    hosts[1].run("/etc/init.d/moldau-quorum stop")
+    assert not can_write_to_quorum("shop/operator.pem")
+    hosts[1].run("/etc/init.d/moldau-quorum start")
+    new.run("/etc/init.d/moldau-quorum start")
+    assert can_write_to_quorum("shop/operator.pem")
+
+    # The old broker takes the id, but does not pass for the new one's only copy.
+    new.run("/etc/init.d/moldau-broker stop")
+    wait_for("the old broker registers", lambda: "their last copy was in another log directory" in old.log(), 60)
+    old.power_off()
+    new.run("/etc/init.d/moldau-broker start")
+    wait_healthy()
+    application.stop()
+    application.check_records()
+    check_single_copies()
     world.check_logs()

@@ -363,6 +363,30 @@ Test(agent, a_broker_with_a_new_volume_waits_for_the_session_at_its_own_address)
 	cr_assert(!e.stopped);
 }
 
+Test(agent, an_old_machine_beside_its_replacement_gives_its_processes_no_metadata)
+{
+	const struct meta_storage replacement = { .directory = { { 7 } }, .table = { { 8 } }, .generation = 1 };
+	struct q_change gone = { .deleted = true, .node.path = STR("/brokers/ids/1") };
+	struct buf b;
+
+	up();
+	buf_init(&b, 4096);
+	meta_put_broker_state(&b, &(struct meta_broker){ .id = 1 }, 1, &replacement);
+	show("/brokers/1/state", &b, 0);
+	show_broker(5);
+	pass(1000);
+	take_batches();
+	pass(1000);
+	cr_assert_eq(image.times, 0);
+
+	/* A broker on a new volume is in the same position, until the session of its predecessor ends. */
+	q.ev->on_changes(q.user, ++q.zxid, &gone, 1);
+	pass(1000);
+	take_batches();
+	pass(1000);
+	cr_assert_gt(image.times, 0);
+}
+
 static void pass_with_a_living_worker(uint64_t ms)
 {
 	bell_beat(e.env.bells, e.now_us / 1000);
