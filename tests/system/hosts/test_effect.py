@@ -113,7 +113,13 @@ def test_edits_that_no_daemon_tells_get_a_restart_and_another_version_is_named()
 
     version = json.loads(moldau("version", "--output", "json").stdout)["version"]
     other, program = version[:-1] + "x", hosts[2].file("/opt/moldau/bin/moldau")
-    program.write_bytes(program.read_bytes().replace(version.encode(), other.encode()))
+    # The version is changed in what the host reports. In the program, it may also be that of the previous release.
+    program.rename(program.with_name("real"))
+    program.write_text(f"""#!/bin/sh
+        case $* in *export*) ;; *) exec /opt/moldau/bin/real "$@" ;; esac
+        /opt/moldau/bin/real "$@" | LC_ALL=C sed '/"version"/s/"{version}"/"{other}"/'
+        """)
+    program.chmod(0o755)
     result = apply(status=1)
     assert f"host 3 has {other}" in result.stderr and "Restarting" not in result.stdout, result
     world.check_logs()
