@@ -266,6 +266,11 @@ static void end_mirror(struct caller *c)
 	call(c, KAFKA_DELETE_MIRROR, 0, &deletion, NULL);
 }
 
+static bool must_delete(const struct copy *copy)
+{
+	return copy->is_outdated && !copy->is_protected;
+}
+
 /* The mirror then copies the topic anew. */
 static void delete_copy(struct caller *c)
 {
@@ -371,7 +376,7 @@ static void administer(struct caller *c)
 	plan.was_created |= node != NULL;
 	if (!plan.was_created)
 		create_mirror(c);
-	else if (mirrors.copies[c->index].is_outdated && (world.phase > PHASE_FAULTS || one_in(4)))
+	else if (must_delete(&mirrors.copies[c->index]) && (world.phase > PHASE_FAULTS || one_in(4)))
 		delete_copy(c);
 	else if (mirrors.is_second && (!node || mirrors.is_stopping) && !plan.is_ending)
 		end_mirror(c);	/* a late request that was meant for the first has begun that */
@@ -526,7 +531,7 @@ static const char *find_lagging_copy(void)
 		const struct meta_topic *t = meta_topic(world.meta, str_of(c->topic));
 		bool is_stopped = t && t->mirror.state >= MIRROR_TOPIC_STOPPING;
 
-		if (!c->is_outdated && !c->is_adopting && (is_stopped || (!uuid_is_zero(&c->id) &&
+		if (!must_delete(c) && !c->is_adopting && (is_stopped || (!uuid_is_zero(&c->id) &&
 						       c->high_watermark == world.partitions[i].committed)))
 			continue;
 		(void)snprintf(what, sizeof what, "the copy of %s ends at %lld instead of %lld",

@@ -72,6 +72,9 @@ static void follow_copy(struct partition *p, struct copy *c, const struct uuid *
 		return;
 	must(wire_decode(&wire_mirror_topic_record, 0, t->mirror.record.p, (size_t)t->mirror.record.len, arena,
 			 &record) == OK);
+	bool has_active_mirror = mirror_id && uuid_eq(mirror_id, &record.mirror_id) && !mirrors.is_stopping;
+
+	c->is_protected = has_active_mirror && t->mirror.state == MIRROR_TOPIC_PROMOTED && !record.is_abandoned;
 	if (t->mirror.state == MIRROR_TOPIC_COPYING && c->state == MIRROR_TOPIC_PROMOTING)
 		count(mirror_cancellations);
 	else if (t->mirror.state < c->state && record.partings_n == 0)
