@@ -63,6 +63,7 @@ def test_two_hosts_are_lost_in_turn_and_the_first_returns_as_the_spare():
     wait_for_roles({1: SPARE, 2: ACTIVE, 3: ACTIVE, 4: ACTIVE}, spare_is_ready=True)
     application.stop()
     application.check_records()
+    take_over_after(900000)
     assert "All 4 hosts are up to date" in moldau("hosts", "apply", "shop", "--set", "num.partitions=2").stdout
     assert read_roles() == {1: SPARE, 2: ACTIVE, 3: ACTIVE, 4: ACTIVE}
     world.check_logs()
