@@ -19,7 +19,7 @@ struct copy {				/* of a partition of world.partitions */
 	char topic[16];
 	enum mirror_topic_state state;	/* as the quorum has it */
 	bool is_outdated;		/* it has failed, or its source topic is gone: it has to be deleted */
-	bool is_protected;		/* it was promoted, and cannot be deleted while its mirror would copy it again */
+	bool is_protected;		/* it was promoted, and cannot be deleted while its mirror is active */
 	int64_t first_offset;		/* nothing below is to be copied */
 	int64_t high_watermark;		/* the highest of any replica */
 	int64_t copied_end;		/* below it, the committed log is the source's */
