@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/minmax.h"
 
 #define ENTRY_BYTES 10000u
 #define IMAGE_PATIENCE_MS 500u
@@ -74,6 +75,7 @@ static void put_on_wire(struct rw *w, uint32_t from, uint32_t to, const struct r
 		if (p->used)
 			continue;
 		p->used = true;
+		w->wire_end = max(w->wire_end, i + 1);
 		p->late = false;
 		p->m = *m;
 		p->at_ms = w->now + 1 + rng_below(&w->rng, w->wild && rng_below(&w->rng, 10) == 0 ? 200 : w->delay_ms);
@@ -269,7 +271,7 @@ static void deliver(struct rw *w, struct rw_packet *p)
 
 static bool on_wire(const struct rw *w, enum raft_msg_type type, uint64_t from, uint64_t to)
 {
-	for (int i = 0; i < RW_WIRE; i++)
+	for (int i = 0; i < w->wire_end; i++)
 		if (w->wire[i].used && w->wire[i].m.type == type && w->wire[i].m.from == from &&
 		    w->wire[i].m.to == to)
 			return true;
@@ -296,7 +298,7 @@ void rw_tick(struct rw *w)
 		if (s->alive && !s->paused && w->now >= s->at_ms)
 			(void)rw_step(w, i, (struct raft_event){ .type = RAFT_EV_TIMEOUT }, NULL);
 	}
-	for (int i = 0; i < RW_WIRE; i++) {
+	for (int i = 0; i < w->wire_end; i++) {
 		struct rw_packet *p = &w->wire[i];
 		int to = p->used ? place(w, p->m.to) : -1, from = p->used ? place(w, p->m.from) : -1;
 
@@ -450,6 +452,7 @@ void rw_double(struct rw *w, uint32_t i, uint32_t k)
 			return;
 		w->wire[to] = w->wire[from];
 		w->wire[to].late = true;
+		w->wire_end = max(w->wire_end, to + 1);
 	}
 }
 

@@ -51,6 +51,7 @@ struct rw {
 	uint32_t n;
 	struct rw_node node[RW_NODES];	/* node i has the number i + 1 */
 	struct rw_packet wire[RW_WIRE];
+	int wire_end;			/* no packet from here on has ever been used */
 	bool cut[RW_NODES][RW_NODES];	/* from, to */
 	bool held[RW_NODES][RW_NODES];	/* what is on its way stays there */
 	uint32_t loss, doubled;		/* percent */
