@@ -19,6 +19,7 @@ from confluent_kafka import Producer
 
 from harness import logins
 from harness.cluster import children, free_port, wait_for
+from harness.polling import is_open
 from harness.timing import scaled
 from harness.x509 import strict_context
 
@@ -46,6 +47,7 @@ class Registry:
 
     def __init__(self, broker: Any, authorization: str | None = None, context: ssl.SSLContext | None = None,
                  timeout: float = 40, source: str | None = None) -> None:
+        self.this_thread = threading.local()
         self.source = (source, 0) if source else None
         self.url = urllib.parse.urlsplit(broker.settings["schema.registry.listeners"].split(",")[0])
         self.authorization, self.context, self.timeout = authorization, context, scaled(timeout)
@@ -53,19 +55,25 @@ class Registry:
             self.authorization = authorization or basic(login.user, login.password)
             self.context = context or strict_context(cafile=login.ca_file)
 
-    def send(self, method: str, path: str, body: bytes | None, headers: dict[str, str]) -> tuple[int, bytes]:
+    def connect(self) -> http.client.HTTPConnection:
         if self.url.scheme == "https":
-            connection: http.client.HTTPConnection = http.client.HTTPSConnection(
-                self.url.netloc, timeout=self.timeout, source_address=self.source, context=self.context)
-        else:
-            connection = http.client.HTTPConnection(self.url.netloc, timeout=self.timeout, source_address=self.source)
+            return http.client.HTTPSConnection(self.url.netloc, timeout=self.timeout, source_address=self.source,
+                                               context=self.context)
+        return http.client.HTTPConnection(self.url.netloc, timeout=self.timeout, source_address=self.source)
+
+    def send(self, method: str, path: str, body: bytes | None, headers: dict[str, str]) -> tuple[int, bytes]:
+        """Each thread keeps its connection, as a serializer does."""
+        connection = self.this_thread.connection = getattr(self.this_thread, "connection", None) or self.connect()
+        if connection.sock and not is_open(connection.sock):
+            connection.close()
         try:
             connection.request(method, path, body,
                                headers | ({"Authorization": self.authorization} if self.authorization else {}))
             response = connection.getresponse()
             return response.status, response.read()
-        finally:
+        except BaseException:
             connection.close()
+            raise
 
     def call(self, method: str, path: str, body: Any = None) -> tuple[int, Any]:
         status, text = self.send(method, path, None if body is None else json.dumps(body).encode(),

@@ -12,6 +12,7 @@ import tempfile
 import time
 
 from harness.observe import observe
+from harness.polling import sharing_connections
 from harness.timing import BROKER_TIMEOUT_OPTIONS, scaled
 
 BUILD = os.environ.get("MOLDAU_BUILD", "build")
@@ -82,6 +83,7 @@ def open_files(pid):
     return out
 
 
+@sharing_connections()
 def wait_for(what, check, seconds=30.0):
     """Polls check() until it is true; the value. A failure shows what the last poll saw."""
     began, seconds = time.monotonic(), scaled(seconds)

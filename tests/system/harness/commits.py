@@ -1,6 +1,6 @@
 """Commits of offsets with a leader epoch, on a connection that names its client library."""
 from harness.cluster import wait_for
-from harness.kafka_schema import Connection
+from harness.kafka_schema import shared_connection
 from harness.txnwire import first_error
 
 JAVA, LIBRDKAFKA, OLD_SARAMA = ("apache-kafka-java", "4.4.0"), ("librdkafka", "2.16.0"), ("sarama", "1.41.3")
@@ -19,11 +19,11 @@ def position(topic, offset, epoch, partition=0):
 
 def call_as(cluster, software, api, version, **values):
     def attempt():
-        with Connection(cluster.bootstrap.split(",")[0]) as connection:
+        with shared_connection(cluster.bootstrap.split(",")[0]) as connection:
             found = connection.call("FindCoordinator", 3, key=GROUP)
         if found["error_code"]:
             return None
-        with Connection(f"{found['host']}:{found['port']}") as connection:
+        with shared_connection(f"{found['host']}:{found['port']}") as connection:
             announce(connection, software)
             response = connection.call(api, version, group_id=GROUP, **values)
         return None if first_error(response) else response

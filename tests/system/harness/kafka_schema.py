@@ -10,7 +10,7 @@ import os
 import socket
 import struct
 
-from harness import logins
+from harness import logins, polling
 from harness.timing import scaled
 from harness.x509 import strict_context
 
@@ -262,3 +262,8 @@ class Connection:
         signature = hmac.digest(hashlib.sha512(key).digest(), f"{first},{challenge},{final}".encode(), "sha512")
         proof = base64.b64encode(bytes(a ^ b for a, b in zip(key, signature, strict=True))).decode()
         call("SaslAuthenticate", auth_bytes=f"{final},p={proof}".encode())
+
+
+def shared_connection(address, timeout=None):
+    """For a with statement whose requests leave no state in the connection. See polling.py."""
+    return polling.borrow((address, timeout), lambda: Connection(address, timeout=timeout))

@@ -8,7 +8,7 @@ import time
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
 from harness.cluster import wait_for
-from harness.kafka_schema import Connection
+from harness.kafka_schema import shared_connection
 from harness.logins import librdkafka
 from harness.timing import scaled
 
@@ -54,7 +54,7 @@ class SteadyProducer:
 
 def metadata(broker):
     """None: the broker closes the connection."""
-    with Connection(broker.address) as connection:
+    with shared_connection(broker.address) as connection:
         return connection.call("Metadata", 12, topics=None)
 
 

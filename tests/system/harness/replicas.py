@@ -3,7 +3,7 @@
 import struct
 
 from harness.cluster import wait_for
-from harness.kafka_schema import Connection
+from harness.kafka_schema import shared_connection
 from harness.records import log_bytes, send
 
 SETTINGS = {"log.cleaner.backoff.ms": 100, "log.retention.check.interval.ms": 200, "offsets.topic.num.partitions": 3,
@@ -12,7 +12,7 @@ COMPACTED = {"cleanup.policy": "compact", "segment.ms": 100, "min.cleanable.dirt
 
 
 def call(broker, api, version, **request):
-    with Connection(broker.address) as connection:
+    with shared_connection(broker.address) as connection:
         return connection.call(api, version, **request)
 
 

@@ -22,7 +22,7 @@ import urllib.request
 
 from harness import generated, logins
 from harness.cluster import BUILD, children, free_port, wait_for
-from harness.kafka_schema import Connection
+from harness.kafka_schema import shared_connection
 from harness.quorums import Quorum
 from harness.timing import BROKER_TIMEOUTS, scaled
 
@@ -32,7 +32,7 @@ FATAL_LOG_TEXT = ("AddressSanitizer", "runtime error:", "must:", "ThreadSanitize
 def broker_count(host, port):
     """The number of running brokers, by that broker's DescribeCluster response; 0 if it does not respond."""
     try:
-        with Connection(f"{host}:{port}", timeout=scaled(1)) as connection:
+        with shared_connection(f"{host}:{port}", timeout=scaled(1)) as connection:
             response = connection.call("DescribeCluster", 0)
     except OSError:
         return 0
@@ -227,7 +227,7 @@ class ReplicatedCluster:
     def partitions(self, topic, via=None):
         """One broker's view: a list of {"leader": id, "replicas": [ids], "isr": [ids]}; empty if it has none."""
         try:
-            with Connection((via or self.serving()[0]).address, timeout=scaled(5)) as connection:
+            with shared_connection((via or self.serving()[0]).address, timeout=scaled(5)) as connection:
                 response = connection.call("Metadata", 9, topics=[{"name": topic}], allow_auto_topic_creation=False)
         except OSError:
             return []

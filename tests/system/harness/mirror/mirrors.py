@@ -7,7 +7,7 @@ from pathlib import Path
 import confluent_kafka
 
 from harness.cluster import wait_for
-from harness.kafka_schema import Connection
+from harness.kafka_schema import shared_connection
 from harness.logins import librdkafka
 from harness.replicated import ReplicatedCluster
 from harness.secured import write_private
@@ -93,13 +93,13 @@ class Mirror:
 def call_leader(cluster, topic, partition, api, version, **values):
     """Repeats the request until the partition's leader takes it for its own."""
     def attempt():
-        with Connection(cluster.serving()[0].address) as c:
+        with shared_connection(cluster.serving()[0].address) as c:
             found = c.call("Metadata", 12, topics=[{"name": topic}], allow_auto_topic_creation=False)
         leaders = [p["leader_id"] for p in found["topics"][0]["partitions"] if p["partition_index"] == partition]
         leader = next((broker for broker in cluster.serving() if broker.id in leaders), None) if found else None
         if not leader:
             return None
-        with Connection(leader.address) as c:
+        with shared_connection(leader.address) as c:
             response = c.call(api, version, **values)
         return response if response and first_error(response) not in (3, 5, 6, 74, 75, 78) else None
     return wait_for(f"the leader of {topic}-{partition} serves {api}", attempt)
@@ -175,12 +175,12 @@ def read_committed(cluster, topic, partition=0, start=confluent_kafka.OFFSET_BEG
 
 def call_coordinator(cluster, group, api, version, **values):
     def attempt():
-        with Connection(cluster.serving()[0].address) as c:
+        with shared_connection(cluster.serving()[0].address) as c:
             found = c.call("FindCoordinator", 3, key=group)
         broker = next((b for b in cluster.serving() if found and b.id == found["node_id"]), None)
         if not broker:
             return None
-        with Connection(broker.address) as c:
+        with shared_connection(broker.address) as c:
             response = c.call(api, version, group_id=group, **values)
         return response if response and first_error(response) not in (3, 14, 15, 16) else None
     return wait_for(f"the coordinator of {group} serves {api}", attempt)
@@ -211,13 +211,13 @@ def delete_records(cluster, topic, offset, partition=0):
 
 
 def setting(cluster, topic, name):
-    with Connection(cluster.serving()[0].address) as c:
+    with shared_connection(cluster.serving()[0].address) as c:
         response = c.call("DescribeConfigs", 4, resources=[
             {"resource_type": 2, "resource_name": topic, "configuration_keys": [name]}])
     return next((entry["value"] for entry in response["results"][0]["configs"]), None)
 
 
 def alter_setting(cluster, topic, name, value):
-    with Connection(cluster.serving()[0].address) as c:
+    with shared_connection(cluster.serving()[0].address) as c:
         assert first_error(c.call("IncrementalAlterConfigs", 1, resources=[
             {"resource_type": 2, "resource_name": topic, "configs": [{"name": name, "value": str(value)}]}])) == 0

@@ -3,14 +3,14 @@
 import shutil
 
 from harness.cluster import wait_for
-from harness.kafka_schema import Connection
+from harness.kafka_schema import shared_connection
 from harness.txnwire import first_error
 
 SWEEPS = {"remote.log.sweep.interval.ms": 300}
 
 
 def move(topic, replicas):
-    with Connection(topic.leader().address) as connection:
+    with shared_connection(topic.leader().address) as connection:
         assert not first_error(connection.call("AlterPartitionReassignments", 0, timeout_ms=30000, topics=[
             {"name": topic.name, "partitions": [{"partition_index": 0, "replicas": replicas}]}]))
     wait_for("the reassignment", lambda: all(

@@ -4,7 +4,7 @@ import pathlib
 import time
 
 from harness.cluster import wait_for
-from harness.kafka_schema import Connection
+from harness.kafka_schema import shared_connection
 from harness.mirror.mirrors import call_coordinator
 from harness.tiered.backups import FAST, as_json, committed, produce, read, store_of, wait_backed_up
 
@@ -67,12 +67,12 @@ def describe(connection, topic):
 
 
 def topic_id(cluster, topic):
-    with Connection(cluster.bootstrap) as connection:
+    with shared_connection(cluster.bootstrap) as connection:
         return describe(connection, topic)["topic_id"]
 
 
 def leader_epochs(cluster, topic="orders"):
-    with Connection(cluster.bootstrap.split(",")[0]) as connection:
+    with shared_connection(cluster.bootstrap.split(",")[0]) as connection:
         return [partition["leader_epoch"] for partition in describe(connection, topic)["partitions"]]
 
 
@@ -83,7 +83,7 @@ def leader_epoch(cluster):
 def ask_for_epoch_end(cluster, epoch):
     leader = cluster.leader("orders")
     topics = [{"topic": "orders", "partitions": [{"leader_epoch": epoch}]}]
-    with Connection(f"{leader.host}:{leader.port}") as connection:
+    with shared_connection(f"{leader.host}:{leader.port}") as connection:
         response = connection.call("OffsetForLeaderEpoch", 4, replica_id=-1, topics=topics)
     return response["topics"][0]["partitions"][0]
 
@@ -140,6 +140,6 @@ def delete_records_below(cluster, topic, offset):
     """Moves the start of partition 0, as retention does."""
     leader = cluster.leader(topic)
     topics = [{"name": topic, "partitions": [{"partition_index": 0, "offset": offset}]}]
-    with Connection(f"{leader.host}:{leader.port}") as connection:
+    with shared_connection(f"{leader.host}:{leader.port}") as connection:
         response = connection.call("DeleteRecords", 1, topics=topics, timeout_ms=60_000)
     assert response["topics"][0]["partitions"][0]["low_watermark"] == offset, response

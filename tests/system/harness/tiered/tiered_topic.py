@@ -7,7 +7,7 @@ import uuid
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from harness.cluster import wait_for
-from harness.kafka_schema import Connection
+from harness.kafka_schema import shared_connection
 from harness.logins import librdkafka
 from harness.timing import scaled
 from harness.txnwire import first_error
@@ -25,7 +25,7 @@ def value(offset, filler=b"x"):
 def alter_configs(broker, resource, name, configs):
     """Returns the error code and its message."""
     changes = [{"name": key, "config_operation": SET, "value": str(text)} for key, text in configs.items()]
-    with Connection(broker.address) as connection:
+    with shared_connection(broker.address) as connection:
         result = connection.call("IncrementalAlterConfigs", 1, resources=[
             {"resource_type": resource, "resource_name": name, "configs": changes}])["responses"][0]
     return result["error_code"], result["error_message"]
@@ -35,7 +35,7 @@ class TieredTopic:
     def __init__(self, cluster, replicas=None, configs=None, name=None):
         self.cluster, self.name, self.end = cluster, name or uuid.uuid4().hex, 0
         cluster.create_tiered_topic(self.name, 1, replicas, configs)
-        with Connection(self.leader().address) as connection:
+        with shared_connection(self.leader().address) as connection:
             topic = connection.call("Metadata", 12, topics=[{"name": self.name}])["topics"][0]
         self.id = uuid.UUID(bytes=bytes(topic["topic_id"])).hex
 
@@ -61,7 +61,7 @@ class TieredTopic:
 
     def offset(self, which):
         def ask():
-            with Connection(self.leader().address) as connection:
+            with shared_connection(self.leader().address) as connection:
                 response = connection.call("ListOffsets", 9, replica_id=-1, topics=[{"name": self.name, "partitions": [
                     {"partition_index": 0, "current_leader_epoch": -1, "timestamp": which}]}])
             return not first_error(response) and response["topics"][0]["partitions"]
@@ -90,7 +90,7 @@ class TieredTopic:
         assert alter_configs(self.leader(), TOPIC_RESOURCE, self.name, configs)[0] == 0
 
     def delete_records(self, offset):
-        with Connection(self.leader().address) as connection:
+        with shared_connection(self.leader().address) as connection:
             assert not first_error(connection.call("DeleteRecords", 2, timeout_ms=30000, topics=[
                 {"name": self.name, "partitions": [{"partition_index": 0, "offset": offset}]}]))
 
