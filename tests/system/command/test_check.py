@@ -249,7 +249,7 @@ def test_ci_runs_each_step_once_and_fails_with_any(tmp_path, broken):
     with open(checks / "short.sh", "a") as script:
         script.write(ATTEMPT + """
             check_format() { :; }; lint_project() { :; }; build_tests() { :; }; short_programs() { :; }
-            short_system() { attempt system; }; suite() { attempt unit; }
+            short_system() { attempt system; }; suite() { attempt unit; }; build_with_clang() { :; }
             other_feature_tests() { run drill attempt drill; }""")
     shutil.copy(TOOLS / "check/parts.txt", checks)
     for part in "clang", "lint":

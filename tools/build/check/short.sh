@@ -46,18 +46,27 @@ take_part() {	# take_part NAME: fails unless it was asked for. The caller runs i
 	is_among "$1" "$parts" && parts=$(echo "$parts " | sed "s/ $1 / /g")
 }
 
-# The steps of the parts "features" and "clang" are run from here, so that both cores stay busy.
+# These steps have no deadline of their own, so they can make do with the CPU time that the system tests leave.
+build_and_lint() {
+	step_seconds=${CHECK_STEP_SECONDS:-$((6 * 3600))}
+	# clang-tidy remembers only the files that have been compiled.
+	[ -n "$has_lint" ] && programs="check TESTS=" || programs=$(short_programs)
+	run "build the tests" build_tests $programs || return
+	[ -z "$has_clang" ] || build_with_clang
+	[ -z "$has_lint" ] || run_part long lint
+}
+
+# The steps of the parts "features", "lint" and "clang" are run from here, so that both cores stay busy.
 short_checks() {
 	take_part features && has_features=yes || has_features=''
+	take_part lint && has_lint=yes || has_lint=''
+	take_part clang && has_clang=yes || has_clang=''
 	run "build the system tests' tools" build_tests $system_tools || return
-	# The compiler gets the CPU time that the system tests leave. timeout passes a signal on to all of make's jobs.
-	timeout 1d nice -n 19 make -C "$MOLDAU_BUILD" -j"$jobs" $(short_programs) >"$out/build_ahead.log" 2>&1 & ahead=$!
+	start_lane building 19 "the builds of the tests${has_lint:+, and the linters}" build_and_lint
 	# The tests of all features include the short ones.
 	if [ -n "$has_features" ]; then all_system_tests; else run "system tests, one for each feature" named_system; fi
-	stop_job TERM "$ahead"
-	ahead=''
-	run "build the tests" build_tests $(short_programs) || return
-	if take_part clang; then
+	finish_lanes
+	if [ -n "$has_clang" ]; then
 		start_lane computing 5 "the unit tests, and the part clang" unit_tests_and_clang
 	else
 		unit_tests

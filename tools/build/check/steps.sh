@@ -27,12 +27,9 @@ watch_step() {
 		fi
 	done
 }
-stop_job() {	# stop_job SIGNAL [PID]
-	[ -z "$2" ] || { kill -"$1" "$2" && wait "$2"; } 2>/dev/null
-}
 # A subshell that has only just started still has this script's trap for TERM, and loses that signal. KILL cannot be lost.
 stop_ticker() {
-	stop_job KILL "$ticker"
+	[ -z "$ticker" ] || { kill -KILL "$ticker" && wait "$ticker"; } 2>/dev/null
 	ticker=''
 }
 add_counts() {	# add_counts PASSED FAILED SKIPPED REPEATED
