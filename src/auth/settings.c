@@ -286,15 +286,20 @@ static bool is_distinguished_name(struct str name)
 	return name.len > 0 && name.p[0] != '=';
 }
 
+static bool has_password_named(const struct listener_security *l, const struct auth_state *state, struct str name)
+{
+	if (accepts_stored_users(l) && auth_find_user(state, name))
+		return true;
+	return l->has_plain_users && jaas_value(&l->plain_users, "user_", name).len >= 0;
+}
+
 static bool has_login_named(const struct listener_security *l, const struct security_settings *all,
 			    const struct auth_state *state, struct str name)
 {
 	char principal[sizeof "User:" + AUTH_NAME_MAX];
 	struct text t = text_open(principal, sizeof principal);
 
-	if (accepts_stored_users(l) && auth_find_user(state, name))
-		return true;
-	if (l->has_plain_users && jaas_value(&l->plain_users, "user_", name).len >= 0)
+	if (has_password_named(l, state, name))
 		return true;
 	if (accepts_certificates(l) && is_distinguished_name(name))
 		return true;
@@ -306,12 +311,39 @@ static bool has_login_named(const struct listener_security *l, const struct secu
 	return authorizer_is_super_user(all->super_users, str_of(principal));
 }
 
-const char *security_settings_check_subject(const struct security_settings *s, const struct listener_security *listener,
-					    const struct auth_state *state, struct str subject)
+/* If the name begins with the prefixes of several listeners, it belongs to the longest. */
+static bool has_longer_prefix(const struct security_settings *s, struct str name, const char *own)
 {
-	for (int i = 0; !listener->principal_prefix && i < s->listeners_n; i++)
-		if (has_login_named(&s->listeners[i], s, state, subject))
+	for (int i = 0; i < s->listeners_n; i++) {
+		const char *prefix = s->listeners[i].principal_prefix;
+
+		if (prefix && strlen(prefix) > strlen(own) && str_has_prefix(name, str_of(prefix)))
+			return true;
+	}
+	return false;
+}
+
+const char *security_settings_check_user(const struct security_settings *s, struct str name)
+{
+	if (has_longer_prefix(s, name, ""))
+		return "the name begins with " PREFIX_SETTING ", which is reserved for OAuth tokens; choose another";
+	return NULL;
+}
+
+const char *security_settings_check_token(const struct security_settings *s, const struct listener_security *listener,
+					  const struct auth_state *state, struct str name)
+{
+	const char *prefix = listener->principal_prefix;
+
+	if (has_longer_prefix(s, name, prefix ? prefix : ""))
+		return "the token's name begins with the " PREFIX_SETTING " of another listener";
+	for (int i = 0; i < s->listeners_n; i++) {
+		if (!prefix && has_login_named(&s->listeners[i], s, state, name))
 			return "the token's subject is the name of another user; set " PREFIX_SETTING;
+		/* That user is older than the prefix, or was restored. It cannot log in, but the ACLs are its own. */
+		if (unless_empty(prefix) && has_password_named(&s->listeners[i], state, name))
+			return "a SCRAM or PLAIN user has the token's name; delete that user and its ACLs";
+	}
 	return NULL;
 }
 

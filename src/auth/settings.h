@@ -63,12 +63,16 @@ void security_settings_release(struct security_settings *s);
 bool security_settings_accept_anonymous(const struct security_settings *s);
 
 /*
- * Tokens, passwords and certificates all become User:NAME. A token would so get the ACLs of whoever has its subject's
- * name, which the identity provider chooses. Returns NULL, or why the listener must not accept this subject. With a
- * principal_prefix, even an empty one, the operator has decided how the names relate.
+ * Tokens, passwords and certificates all become User:NAME, so one could get the ACLs of another. Names with a
+ * listener's principal_prefix therefore belong to its tokens alone. Without a prefix, a token cannot have a name that
+ * another login may have. An empty prefix declares that equal names are one user.
+ *
+ * Both return NULL, or why the name is refused. The first is for passwords and certificates. A token's name includes
+ * its prefix.
  */
-const char *security_settings_check_subject(const struct security_settings *s, const struct listener_security *listener,
-					    const struct auth_state *state, struct str subject);
+const char *security_settings_check_user(const struct security_settings *s, struct str name);
+const char *security_settings_check_token(const struct security_settings *s, const struct listener_security *listener,
+					  const struct auth_state *state, struct str name);
 
 /* The ssl.* settings but ssl.client.auth, from any source; `get` returns NULL for a name that is not set. */
 int tls_settings_read(const char *(*get)(const void *source, const char *name), const void *source,

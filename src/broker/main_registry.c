@@ -233,7 +233,7 @@ static void map_certificate(const struct registry_host *host, struct http_exchan
 	bool is_named = http_exchange_certificate(exchange, &subject, &alt_names) && !subject.bad &&
 			principal_map_apply(host->principals, text_of(&subject), text_of(&alt_names), name);
 
-	if (!is_named || str_is(text_of(name), "ANONYMOUS"))
+	if (!is_named)
 		buf_reset(name);
 	buf_release(&subject);
 	buf_release(&alt_names);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/conf.h"
+#include "base/strings.h"
 #include "control/advertised.h"
 #include "control/published.h"
 #include "control/security/certificates.h"
@@ -48,6 +49,11 @@ static bool has_iam(const json_t *spec)
 bool listeners_accept_tokens(const json_t *spec)
 {
 	return json_is_true(record_get(spec_get_oauth(spec), "enabled"));
+}
+
+bool listeners_reserve_name(const json_t *spec, const char *user_name)
+{
+	return listeners_accept_tokens(spec) && str_has_prefix(str_of(user_name), STR(LISTENERS_TOKEN_PREFIX));
 }
 
 /* MSK's API had the list before it had `enabled`. */
@@ -226,7 +232,7 @@ static void add_token_settings(const json_t *oauth, json_t *settings)
 	};
 
 	set_text(settings, "listener.name.client_oauth.sasl.enabled.mechanisms", "OAUTHBEARER");
-	set_text(settings, "sasl.oauthbearer.principal.prefix", "oauth:");
+	set_text(settings, "sasl.oauthbearer.principal.prefix", LISTENERS_TOKEN_PREFIX);
 	for (size_t i = 0; i < sizeof copied / sizeof copied[0]; i++)
 		if (record_get(oauth, copied[i].member))
 			set_text(settings, copied[i].setting, record_text(oauth, copied[i].member));

@@ -35,6 +35,9 @@ bool listeners_is_open(const json_t *spec, enum listener_kind which);
 bool listeners_have_registry(const json_t *spec);
 /* Whether clients may log in with the tokens of an identity provider. MSK has no such listener. */
 bool listeners_accept_tokens(const json_t *spec);
+#define LISTENERS_TOKEN_PREFIX "oauth:"
+/* Whether brokers would refuse a SCRAM user of this name, because it is that of a token. */
+bool listeners_reserve_name(const json_t *spec, const char *user_name);
 /* Whether the listeners that authenticate are also open to clients outside. */
 bool listeners_are_public(const json_t *spec);
 /* Whether the spec has public access, with or without effect. */

@@ -49,7 +49,8 @@ static void fuzz_server(const struct crypto *crypto, enum sasl_mechanism mechani
 	};
 	struct jwks *keys = jwks_parse(STR("{\"keys\":[{\"kty\":\"EC\",\"x\":\"AQ\",\"y\":\"AQ\"},"
 					   "{\"kty\":\"RSA\",\"kid\":\"k\",\"n\":\"AQ\",\"e\":\"AQAB\"}]}"));
-	const struct sasl_context context = { crypto, &authorizer, &listener, keys, .now_ms = NOW_MS };
+	static const struct security_settings settings;
+	const struct sasl_context context = { crypto, &authorizer, &listener, keys, NOW_MS, .settings = &settings };
 	enum sasl_result result = SASL_CONTINUE;
 	struct sasl_server s;
 

@@ -26,6 +26,8 @@ struct admin_write {
 	int32_t version;
 };
 
+struct security_settings;
+
 struct admin {
 	const struct auth_state *state;
 	const struct crypto *crypto;
@@ -33,6 +35,7 @@ struct admin {
 	bool acls;			/* they are enforced; else their APIs return SECURITY_DISABLED */
 	struct admin_write *writes;
 	uint32_t writes_n;
+	const struct security_settings *settings;	/* NULL: no user names are reserved */
 };
 
 /* Whether admin_decide() serves this API. */

@@ -4,6 +4,7 @@
 #include "auth/admin/admin.h"
 #include "auth/initial_users.h"
 #include "auth/sasl/scram.h"
+#include "auth/settings.h"
 #include "base/minmax.h"
 #include "base/strings.h"
 #include "wire/kafka_error.h"
@@ -106,6 +107,10 @@ static bool apply_change(const struct admin *x, const struct change *c, struct a
 		credential->iterations = 0;
 		return true;
 	}
+	const char *conflict = x->settings ? security_settings_check_user(x->settings, c->name) : NULL;
+
+	if (conflict)
+		return refuse(result, KAFKA_UNACCEPTABLE_CREDENTIAL, conflict);
 	if (u->iterations < SCRAM_ITERATIONS_MIN || u->iterations > SCRAM_ITERATIONS_MAX)
 		return refuse(result, KAFKA_UNACCEPTABLE_CREDENTIAL,
 			      u->iterations < SCRAM_ITERATIONS_MIN ? "Too few iterations" : "Too many iterations");

@@ -236,7 +236,8 @@ static const char *take_claims(struct sasl_server *s, const struct sasl_context 
 		return "the names of the token's groups are longer than 32 KiB together";
 	if (authzid.len > 0 && !str_eq(authzid, jwt->subject))
 		return "the authorization id differs from the token's subject";
-	return security_settings_check_subject(x->settings, l, x->authorizer->state, jwt->subject);
+	return security_settings_check_token(x->settings, l, x->authorizer->state,
+					     str_of_bytes(bytes_of_buf(&s->name)));
 }
 
 struct str sasl_server_groups(const struct sasl_server *s)

@@ -155,8 +155,11 @@ void agent_security_decide(struct agent *a, struct control *x, int16_t key, cons
 {
 	const struct security *security = a->env->security;
 	struct admin decision = {
-		.state = security->state, .crypto = security->crypto, .arena = x->arena,
+		.state = security->state,
+		.crypto = security->crypto,
+		.arena = x->arena,
 		.acls = security->settings.acls,
+		.settings = &security->settings,
 	};
 
 	admin_decide(&decision, key, request, response);

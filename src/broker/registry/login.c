@@ -292,13 +292,22 @@ static void refuse_login(struct login *l)
 	delay_refusal(p, &l->delay);
 }
 
+/* As in the worker, with one more rule: here a name with a 0 would pass for a shorter one. */
+static bool may_have_name(const struct registry_process *p, enum identity_kind kind, struct str name)
+{
+	if (name.len <= 0 || memchr(name.p, 0, (size_t)name.len) || str_is(name, "ANONYMOUS"))
+		return false;
+	if (kind != IDENTITY_STORED_USER && kind != IDENTITY_CERTIFICATE)
+		return true;
+	return !security_settings_check_user(&p->env->security->settings, name);
+}
+
 static void conclude(struct login *l, enum sasl_result result)
 {
 	const struct sasl_server *s = &l->exchange;
 	struct str name = str_of_bytes(bytes_of_buf(&s->name));
 
-	/* A name with a 0 would pass for a shorter one. */
-	if (result != SASL_SUCCESS || name.len <= 0 || memchr(name.p, 0, (size_t)name.len)) {
+	if (result != SASL_SUCCESS || !may_have_name(l->process, s->kind, name)) {
 		refuse_login(l);
 		return;
 	}
@@ -452,7 +461,7 @@ void registry_log_in(struct registry_process *p, struct str authorization, struc
 		check_password(p, credentials, input, reply);
 	else if (str_is_nocase(scheme, "Bearer") && credentials.len > 0)
 		check_token(p, credentials, input, reply);
-	else if (certified_name.len > 0)
+	else if (may_have_name(p, IDENTITY_CERTIFICATE, certified_name))
 		serve_as(p, (struct identity){ .kind = IDENTITY_CERTIFICATE }, certified_name, input, reply);
 	else
 		ask_for_login(p, input, reply,

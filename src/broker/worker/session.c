@@ -117,6 +117,22 @@ static bool map_certificate(struct conn *c, const char *subject, struct buf *nam
 	return ok && !str_is(str_of_bytes(bytes_of_buf(name)), ANONYMOUS);
 }
 
+/* Returns NULL, or why the certificate is refused, which it has logged. */
+static const char *name_certificate(struct conn *c, const char *subject, struct buf *name)
+{
+	if (!map_certificate(c, subject, name)) {
+		session_log(c, "no rule of ssl.principal.mapping.rules gives a name for the certificate", subject,
+			    subject[0] ? NULL : "It has no subject. Add a SAN: rule for its subjectAltName.");
+		return "no rule gives a name for it";
+	}
+	const char *why =
+		security_settings_check_user(&c->w->env->security->settings, str_of_bytes(bytes_of_buf(name)));
+
+	if (why)
+		session_log(c, "a certificate was refused for its name", subject, why);
+	return why;
+}
+
 static bool establish_without_sasl(struct req *q)
 {
 	struct conn *c = q->conn;
@@ -126,19 +142,17 @@ static bool establish_without_sasl(struct req *q)
 	buf_init(&name, AUTH_NAME_MAX);
 	if (!subject)
 		buf_put_str(&name, STR(ANONYMOUS));
-	bool ok = !subject || map_certificate(c, subject, &name);
+	const char *why = subject ? name_certificate(c, subject, &name) : NULL;
 
-	if (ok) {
+	if (!why) {
 		establish(c, subject ? IDENTITY_CERTIFICATE : IDENTITY_ANONYMOUS, bytes_of_buf(&name), NULL);
 	} else {
 		count_add(c->w, COUNT_LOGINS_FAILED, 1);
-		session_log(c, "no rule of ssl.principal.mapping.rules gives a name for the certificate", subject,
-			    subject[0] ? NULL : "It has no subject. Add a SAN: rule for its subjectAltName.");
 		audit_refused_login(c, "Certificate:", str_of(subject));
-		reasons_note_login(q, str_of(subject), NULL, "no rule gives a name for it");
+		reasons_note_login(q, str_of(subject), NULL, why);
 	}
 	buf_release(&name);
-	return ok;
+	return !why;
 }
 
 static void free_exchange(struct sasl_server *exchange)
@@ -171,7 +185,7 @@ static bool is_revoked(const struct conn *c)
 	/* A SCRAM user with the token's name may have been created since the login. */
 	if (who->kind == IDENTITY_TOKEN)
 		return str_skip_prefix(&name, "User:") &&
-		       security_settings_check_subject(&security->settings, listener_of(c), security->state, name);
+		       security_settings_check_token(&security->settings, listener_of(c), security->state, name);
 	if (who->kind == IDENTITY_STORED_USER)
 		return str_skip_prefix(&name, "User:") && !has_same_user(security->state, name, s->user_created);
 	if (who->kind == IDENTITY_READER)
@@ -459,6 +473,8 @@ static const char *check_new_identity(const struct conn *c, const struct sasl_se
 		return "the user was deleted";
 	if (exchange->kind == IDENTITY_READER && !auth_has_reader(c->w->env->security->state, name))
 		return "the replicator or channel does not exist";
+	if (exchange->kind == IDENTITY_STORED_USER || exchange->kind == IDENTITY_STATIC_USER)
+		return security_settings_check_user(&c->w->env->security->settings, name);
 	return NULL;
 }
 

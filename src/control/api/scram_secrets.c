@@ -2,6 +2,7 @@
 #include "control/api/aws/strict.h"
 #include "control/api/credential_routes.h"
 #include "control/api/permissions.h"
+#include "control/listeners.h"
 #include "control/region.h"
 #include "control/security/credentials.h"
 #include "control/store/record.h"
@@ -48,6 +49,9 @@ static json_t *associate_secret(struct cluster *cluster, json_t *arn)
 		return refuse_secret(arn, "InvalidSecretArn", "The secret is not in the cluster's region.");
 	if (!secret_get_user(secret))
 		return refuse_secret(arn, "InvalidSecretValue", "The secret's value must be " SECRETS_USER_FORM ".");
+	if (listeners_reserve_name(cluster_get_spec(cluster), secret_get_user_name(secret)))
+		return refuse_secret(arn, "InvalidSecretValue",
+				     "Usernames that begin with " LISTENERS_TOKEN_PREFIX " are reserved for tokens.");
 	if (secrets_find_by_user(cluster, secret_get_user_name(secret)))
 		return refuse_secret(arn, "DuplicateUsername", "Another secret of the cluster has this username.");
 	if (json_array_size(cluster_get_scram_secrets(cluster)) >= CLUSTER_USERS_MAX)

@@ -1,14 +1,15 @@
 """Applications with an identity provider's tokens: ACLs for groups, the names of tokens, and client credentials."""
 
+import json
 from pathlib import Path
 
 import pytest
 
 from harness import secured
-from harness.broker_registry import Registry, listeners
+from harness.broker_registry import Registry, basic, listeners
 from harness.cluster import BUILD, wait_for
-from harness.console import moldau
-from harness.control_plane import ControlPlane
+from harness.console import moldau, running
+from harness.control_plane import ControlPlane, refusal
 from harness.identity_provider import MANY_GROUPS, IdentityProvider
 from harness.isolated import isolated
 from harness.secured import bearer, write_private
@@ -64,6 +65,41 @@ def test_a_token_never_becomes_another_user(cluster):
     assert describe(cluster, "names", "later") is None
 
 
+def test_names_with_the_prefix_belong_to_tokens_alone():
+    def list_subjects(authorization=None, certificate=None):
+        return Registry(cluster.brokers[1], authorization, cluster.ca.context(certificate)).call("GET", "/subjects")[0]
+
+    def log_in(user):
+        with cluster.connect("SCRAM") as c:
+            plain = c.authenticate("PLAIN", f"\0{user}\0secret".encode())["error_code"] == 0
+        try:
+            with cluster.connect("SCRAM") as c:
+                c.login_with_scram(user, "secret")
+        except ConnectionError:
+            return [plain, False, list_subjects(basic(user, "secret"))]
+        return [plain, True, list_subjects(basic(user, "secret"))]
+
+    users = ";".join(f"SCRAM-SHA-512=[name={name},password=secret]" for name in ("oauth:old", "old"))
+    settings = listeners() | {"initial.scram.users": users, "super.users": "User:admin;User:old;User:oauth:root"}
+    with running(secured.SecuredCluster(settings=settings, token_prefix="oauth:")) as cluster:
+        cluster.grant("oauth:old", "names")
+        wait_for("the registry serves", lambda: log_in("old") == [True, True, 200])
+        assert log_in("oauth:old") == [False, False, 401]
+        assert [describe(cluster, "names", subject) for subject in ("old", "admin", "root")] == [None, DENIED, 0]
+        assert "delete that user and its ACLs" in cluster.log()
+        for name, is_accepted in ("root", True), ("oauth:root", False):
+            certificate = cluster.ca.issue("client", f"/OU=Services/CN={name}")
+            with cluster.connect("TLS", certificate) as c:
+                assert (c.call("Metadata", 12, topics=[]) is not None) == is_accepted
+            assert (list_subjects(certificate=certificate) != 401) == is_accepted
+        assert "a certificate was refused for its name" in cluster.log()
+
+        result = cluster.moldau("users", "set", "oauth:root", stdin="secret", check=False)
+        assert result.returncode == 1 and "reserved for OAuth tokens" in result.stderr
+        cluster.moldau("users", "delete", "oauth:old")
+        wait_for("the name is the token's", lambda: describe(cluster, "names", "old") is not None)
+
+
 def test_apply_and_export_know_groups(cluster):
     def apply(entry, *options):
         path = write_private(f"{cluster.dir}/groups.yaml", f"users:\n  Group:analysts:\n    {entry}\n")
@@ -81,6 +117,10 @@ def test_apply_and_export_know_groups(cluster):
     assert describe(cluster, "reports", groups=["analysts"]) == DENIED
     result = apply("absent: true")
     assert result.returncode == 1 and "restricts the Allow of User:other" in result.stdout + result.stderr
+
+
+def login(name):
+    return json.dumps({"username": name, "password": "secret-password"})
 
 
 @isolated
@@ -121,6 +161,14 @@ def test_a_managed_cluster_and_the_command_with_client_credentials():
         moldau(plane, "acls", "add", "--allow-principal", "User:oauth:alice", "--operation", "All", "--topic", "hers",
                "--cluster", "shop")
         assert run(librdkafka("alice", "alice-secret"), "topics", "create", "hers").returncode == 0
+
+        secrets, arn = plane.client("secretsmanager"), plane.msk.list_clusters()["ClusterInfoList"][0]["ClusterArn"]
+        taken, free = (secrets.create_secret(Name=f"AmazonMSK_{i}", SecretString=login(name))["ARN"]
+                       for i, name in enumerate(["oauth:alice", "bob"]))
+        refused, = plane.msk.batch_associate_scram_secret(ClusterArn=arn, SecretArnList=[taken, free])[
+            "UnprocessedScramSecrets"]
+        assert refused["SecretArn"] == taken and "reserved for tokens" in refused["ErrorMessage"]
+        assert refusal(secrets.put_secret_value, SecretId=free, SecretString=login("oauth:alice"))[0] == 400
 
         moldau(plane, "clusters", "set-security", "shop", "--auth", "scram")
         assert ":9097" not in moldau(plane, "clusters", "describe", "shop")

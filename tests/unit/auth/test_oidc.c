@@ -115,3 +115,37 @@ Test(oidc, mapped_names_of_certificates_need_a_decision_about_the_prefix)
 	}
 	conf_free(conf);
 }
+
+Test(oidc, a_name_belongs_to_the_listener_with_its_longest_prefix)
+{
+	static const struct security_settings settings = {
+		.listeners_n = 4,
+		.listeners = { { .principal_prefix = NULL }, { .principal_prefix = "" }, { .principal_prefix = "a:" },
+			       { .principal_prefix = "a:b:" } },
+	};
+	static const struct {
+		int listener;
+		const char *name;
+		bool is_accepted;
+	} cases[] = {
+		{ 0, "x", true },
+		{ 0, "a:x", false },
+		{ 1, "a", true },
+		{ 1, "a:x", false },
+		{ 2, "a:x", true },
+		{ 2, "a:a:x", true },
+		{ 2, "a:b:x", false },
+		{ 3, "a:b:x", true },
+	};
+	const struct auth_state state = { 0 };
+
+	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+		const struct listener_security *listener = &settings.listeners[cases[i].listener];
+		struct str name = str_of(cases[i].name);
+
+		cr_expect_eq(!security_settings_check_token(&settings, listener, &state, name), cases[i].is_accepted,
+			     "case %zu", i);
+		cr_expect_eq(!security_settings_check_user(&settings, name), !str_has_prefix(name, STR("a:")),
+			     "case %zu", i);
+	}
+}

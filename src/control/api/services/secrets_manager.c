@@ -11,6 +11,7 @@
 #include "base/strings.h"
 #include "control/api/credential_routes.h"
 #include "control/api/permissions.h"
+#include "control/listeners.h"
 #include "control/region.h"
 #include "control/store/records.h"
 #include "control/security/deleted_secrets.h"
@@ -400,6 +401,10 @@ static bool check_new_user(struct call *call, const json_t *secret, const json_t
 			return call_fail(call, API_INVALID_PARAMETER, NULL,
 					 "The cluster %s uses this secret, so its value must be " SECRETS_USER_FORM ".",
 					 cluster->name);
+		if (listeners_reserve_name(cluster_get_spec(cluster), secret_user_get_name(user)))
+			return call_fail(call, API_INVALID_PARAMETER, NULL,
+					 "The cluster %s reserves usernames that begin with %s for tokens.",
+					 cluster->name, LISTENERS_TOKEN_PREFIX);
 		const json_t *owner = secrets_find_by_user(cluster, secret_user_get_name(user));
 
 		if (owner && owner != secret)
