@@ -332,7 +332,18 @@ static const char *verify_id_token(struct attempt *a, struct str key_set)
 	if (a->id_token.expires_ms <= now_ms)
 		return "the token has expired";
 	derive(a, "nonce", record_text(a->input, "ticket"), nonce);
-	return oidc_check_id_token(a->id_token.claims, client_id, nonce);
+	return oidc_check_id_token(a->id_token.claims, client_id, record_get(a->provider, "client.trustedAudiences"),
+				   nonce);
+}
+
+/* In this flow, Core 5.4 puts the claims of scopes into the user info. Okta does that with the groups too. */
+static bool needs_user_info(const struct attempt *a)
+{
+	json_t *claims = a->id_token.claims;
+
+	if (!oidc_find_claim(claims, provider_get_groups_claim(a->provider)))
+		return true;
+	return !json_object_get(claims, "email") && !json_object_get(claims, "preferred_username");
 }
 
 static void on_keys(void *ctx, const struct http_client_result *result)
@@ -347,11 +358,10 @@ static void on_keys(void *ctx, const struct http_client_result *result)
 		refuse(a, "The identity provider's ID token is refused: %s.", why);
 		return;
 	}
-	if (!url[0] || oidc_find_claim(a->id_token.claims, provider_get_groups_claim(a->provider))) {
+	if (!url[0] || !needs_user_info(a)) {
 		admit_person(a);
 		return;
 	}
-	/* In this flow, Okta and others put the groups only into the user info. */
 	json_t *bearer = json_sprintf("Bearer %s", record_text(a->tokens, "access_token"));
 
 	send_request(a, url, json_string_value(bearer), NULL, on_user_info);
@@ -388,10 +398,6 @@ static void redeem_code(struct attempt *a)
 	char verifier[DERIVED_BYTES];
 	struct buf form, login;
 
-	if (!is_from_issuer(a)) {
-		refuse(a, "The response to this sign-in comes from another issuer.");
-		return;
-	}
 	buf_init(&form, INT32_MAX);
 	buf_init(&login, FORM_BYTES_MAX);
 	derive(a, "verifier", record_text(a->input, "ticket"), verifier);
@@ -410,6 +416,17 @@ static void redeem_code(struct attempt *a)
 	buf_release(&login);
 }
 
+/* Anybody can send a link with an error's text, so an error too must have the right state and issuer. */
+static void take_response(struct attempt *a)
+{
+	if (!is_from_issuer(a))
+		refuse(a, "The response to this sign-in comes from another issuer.");
+	else if (record_get(a->input, "error"))
+		refuse(a, "The identity provider has refused the sign-in: %s", record_text(a->input, "error"));
+	else
+		redeem_code(a);
+}
+
 /* ---- both ---- */
 
 static void on_discovery(void *ctx, const struct http_client_result *result)
@@ -423,7 +440,7 @@ static void on_discovery(void *ctx, const struct http_client_result *result)
 	if (!a->discovery)
 		refuse(a, "The identity provider cannot be used: %s.", why);
 	else if (a->input)
-		redeem_code(a);
+		take_response(a);
 	else
 		respond_with_url(a);
 }

@@ -30,7 +30,7 @@ struct sign_ins *sign_ins_open(const struct console_options *options,
 			       void (*on_finished)(void *ctx, const struct sign_in_result *result), void *ctx);
 /* Responds with { url, ticket }. */
 void sign_ins_begin(struct sign_ins *sign_ins, struct http_exchange *exchange);
-/* The input is { ticket }, with the provider's parameters code, state and iss. on_finished may be called at once. */
+/* The input is { ticket }, with the provider's state, iss, and code or error. on_finished may be called at once. */
 void sign_ins_finish(struct sign_ins *sign_ins, json_t *input, const struct caller *caller,
 		     struct http_exchange *exchange);
 

@@ -167,7 +167,7 @@ static void fuzz_provider(struct str input, struct buf *out)
 
 	must(!discovery || oidc_is_secure_url(json_member_str(discovery, "jwks_uri").p));
 	oidc_describe_refusal(400, claims, why, sizeof why);
-	(void)oidc_check_id_token(claims, "a", "n");
+	(void)oidc_check_id_token(claims, "a", json_object_get(claims, "trusted"), "n");
 	(void)oidc_display_name(claims);
 	if (oidc_read_groups(claims, "realm.roles", out))
 		must(out->len == 0 || out->p[out->len - 1] == 0);

@@ -55,12 +55,19 @@ static int delete_role(const struct cli *c, const struct msk_client *client)
 
 /* ---- providers ---- */
 
+static json_t *read_values(const struct cli *c, const char *option)
+{
+	json_t *values = json_array();
+
+	for (int i = 0; cli_values(c, option, i); i++)
+		json_array_append_new(values, record_string(cli_values(c, option, i)));
+	return values;
+}
+
 static bool add_key_set(const struct cli *c, json_t *request)
 {
-	json_t *audiences = cli_has(c, "audience") ? json_array() : json_pack("[s]", DEFAULT_AUDIENCE);
+	json_t *audiences = cli_has(c, "audience") ? read_values(c, "audience") : json_pack("[s]", DEFAULT_AUDIENCE);
 
-	for (int i = 0; cli_values(c, "audience", i); i++)
-		json_array_append_new(audiences, record_string(cli_values(c, "audience", i)));
 	json_object_set_new(request, "audiences", audiences);
 	return json_object_set_new(request, "keySet", iam_read_file(c, "key-set")) == 0;
 }
@@ -102,6 +109,8 @@ static bool add_client(const struct cli *c, json_t *request)
 		json_object_set_new(client, "groupsClaim", record_string(cli_value(c, "groups-claim", "")));
 	if (cli_has(c, "scope"))
 		json_object_set_new(client, "scope", record_string(cli_value(c, "scope", "")));
+	if (cli_has(c, "trusted-audience"))
+		json_object_set_new(client, "trustedAudiences", read_values(c, "trusted-audience"));
 	json_object_set_new(request, "client", client);
 	if (json_object_set_new(client, "secret", read_client_secret(c)) != 0 ||
 	    json_object_set_new(client, "consoleUrl", read_console_url(c)) != 0)
@@ -115,7 +124,8 @@ static bool add_client(const struct cli *c, json_t *request)
 static bool check_provider_options(const struct cli *c)
 {
 	static const char *const of_client[] = { "client-secret-file", "console-url", "groups-claim", "scope",
-						 "provider-ca", "admins", "viewers", "topic-users" };
+						 "provider-ca", "admins", "viewers", "topic-users",
+						 "trusted-audience" };
 
 	for (size_t i = 0; i < sizeof of_client / sizeof *of_client; i++)
 		if (cli_has(c, of_client[i]) && !cli_has(c, "client-id")) {
@@ -125,9 +135,23 @@ static bool check_provider_options(const struct cli *c)
 	return true;
 }
 
-static void print_provider(const struct cli *c, json_t *provider, json_t *arns)
+/* A role that was written for STS, or by an earlier command, may give people more than this command says. */
+static json_t *list_other_roles(const json_t *provider, const json_t *ready_roles)
+{
+	json_t *others = json_array(), *name;
+	size_t i;
+
+	json_array_foreach(record_get(provider, "signInRoles"), i, name)
+		if (!json_object_get(ready_roles, json_string_value(name)))
+			json_array_append(others, name);
+	return others;
+}
+
+static void print_provider(const struct cli *c, json_t *provider, const json_t *ready_roles, json_t *arns)
 {
 	if (cli_has(c, "client-id")) {
+		json_object_set_new(provider, "otherRoles", list_other_roles(provider, ready_roles));
+		json_object_del(provider, "signInRoles");	/* it lacks the roles that were created since */
 		json_object_set(provider, "roles", arns);
 		json_object_set_new(provider, "redirectUri",
 				    json_sprintf("%s" SIGN_IN_PATH, record_text(provider, "client.consoleUrl")));
@@ -139,6 +163,11 @@ static void print_provider(const struct cli *c, json_t *provider, json_t *arns)
 	printable_line(stdout, "%s", record_text(provider, "arn"));
 	for (size_t i = 0; i < json_array_size(arns); i++)
 		printable_line(stdout, "%s", json_string_value(json_array_get(arns, i)));
+	const json_t *others = record_get(provider, "otherRoles");
+
+	for (size_t i = 0; i < json_array_size(others); i++)
+		printable_line(stderr, "moldau: people can also get the role %s; check its trust policy",
+			       json_string_value(json_array_get(others, i)));
 	if (cli_has(c, "client-id"))
 		printable_line(stderr, "moldau: the provider must allow the redirect URI %s",
 			       record_text(provider, "redirectUri"));
@@ -156,7 +185,7 @@ static int put_provider(const struct cli *c, const struct msk_client *client, js
 	if (status == CLI_OK)
 		status = ready_roles_apply(client, roles, provider, arns);
 	if (status == CLI_OK)
-		print_provider(c, provider, arns);
+		print_provider(c, provider, roles, arns);
 	json_decref(provider);
 	json_decref(arns);
 	return status;
@@ -213,6 +242,8 @@ static const struct cli_option options[] = {
 	{ "groups-claim", true, "NAME", "set-provider: the claim that lists a person's groups (default groups)" },
 	{ "scope", true, "TEXT",
 	  "set-provider: the scopes to request (default openid, profile, email, and groups if offered)" },
+	{ "trusted-audience", true, "TEXT",
+	  "set-provider: ID tokens may have this audience besides the client id; may be repeated" },
 	{ "provider-ca", true, "FILE", "set-provider: the CAs of the provider's HTTPS server (default the system's)" },
 	IAM_COMMON,
 };

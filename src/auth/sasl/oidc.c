@@ -66,6 +66,14 @@ void oidc_format_discovery_url(const char *issuer, char ret[OIDC_URL_BYTES])
 	text_add(&t, ".well-known/openid-configuration");
 }
 
+/* Discovery 3. Only a provider that is itself on loopback may send the client's secret there without TLS. */
+static bool is_secure_endpoint(const char *url, const char *issuer)
+{
+	if (!oidc_is_secure_url(url))
+		return false;
+	return str_has_prefix(str_of(url), STR("https://")) || str_has_prefix(str_of(issuer), STR("http://"));
+}
+
 static bool check_discovery(const json_t *document, const char *issuer, struct text *why)
 {
 	static const char *const endpoints[] = { "jwks_uri", "authorization_endpoint", "token_endpoint",
@@ -84,7 +92,7 @@ static bool check_discovery(const json_t *document, const char *issuer, struct t
 	for (size_t i = 0; i < sizeof endpoints / sizeof *endpoints; i++) {
 		const json_t *url = json_object_get(document, endpoints[i]);
 
-		if (url && !oidc_is_secure_url(json_string_value(url))) {
+		if (url && !is_secure_endpoint(json_string_value(url), issuer)) {
 			text_printf(why, "the provider's %s is no https URL", endpoints[i]);
 			return false;
 		}
@@ -156,7 +164,18 @@ void oidc_describe_refusal(int status, const json_t *response, char *ret, size_t
 
 /* ---- claims ---- */
 
-const char *oidc_check_id_token(json_t *claims, const char *client_id, const char *nonce)
+static bool has_untrusted_audience(json_t *audiences, const char *client_id, json_t *trusted)
+{
+	for (size_t i = 0; i < json_list_size(audiences); i++) {
+		const char *audience = json_string_value(json_list_get(audiences, i));
+
+		if (!audience || (strcmp(audience, client_id) != 0 && !oidc_lists(trusted, audience)))
+			return true;
+	}
+	return false;
+}
+
+const char *oidc_check_id_token(json_t *claims, const char *client_id, json_t *trusted_audiences, const char *nonce)
 {
 	struct str party = json_member_str(claims, "azp");
 
@@ -164,23 +183,28 @@ const char *oidc_check_id_token(json_t *claims, const char *client_id, const cha
 		return "the token's nonce is not that of this sign-in";
 	if (party.len >= 0 && !str_is(party, client_id))
 		return "the token was issued to another client";
-	if (party.len < 0 && json_list_size(json_object_get(claims, "aud")) > 1)
-		return "the token has several audiences, and no azp claim";
+	if (has_untrusted_audience(json_object_get(claims, "aud"), client_id, trusted_audiences))
+		return "the token has further audiences, which an administrator can accept with --trusted-audience";
 	if (!json_is_number(json_object_get(claims, "iat")))
 		return "the token has no valid iat claim";
 	return NULL;
+}
+
+/* Core 5.6.2: the claim's value is at another source, so what stands beside that reference may be incomplete. */
+static json_t *get_normal_claim(json_t *claims, struct str name)
+{
+	if (json_object_getn(json_object_get(claims, "_claim_names"), name.p, (size_t)name.len))
+		return NULL;
+	return json_object_getn(claims, name.p, (size_t)name.len);
 }
 
 json_t *oidc_find_claim(json_t *claims, const char *name)
 {
 	/* Some providers name their claims by URLs, which contain dots. */
 	if (json_object_get(claims, name))
-		return json_object_get(claims, name);
-	for (struct str rest = str_of(name); claims && rest.len >= 0;) {
-		struct str part = str_next_field(&rest, '.');
-
-		claims = json_object_getn(claims, part.p, (size_t)part.len);
-	}
+		return get_normal_claim(claims, str_of(name));
+	for (struct str rest = str_of(name); claims && rest.len >= 0;)
+		claims = get_normal_claim(claims, str_next_field(&rest, '.'));
 	return claims;
 }
 
@@ -272,7 +296,7 @@ void oidc_add_attributes(const char *issuer, json_t *claims, struct buf *attribu
 	json_t *value;
 
 	json_object_foreach(claims, name, value) {
-		if (str_is_nocase(str_of(name), "aud") || has_twin(claims, name))
+		if (str_is_nocase(str_of(name), "aud") || has_twin(claims, name) || !oidc_find_claim(claims, name))
 			continue;
 		if (str_is_nocase(str_of(name), "email") && !has_verified_email(claims))
 			continue;

@@ -35,17 +35,20 @@ void oidc_put_basic_login(struct buf *header, struct str client_id, struct str s
 /* Describes a token endpoint's refusal by its status and error code. Its free text may repeat the client's secret. */
 void oidc_describe_refusal(int status, const json_t *response, char *ret, size_t cap);
 
-/* What OpenID Connect Core 3.1.3.7 asks beyond jwt_validate(). Returns NULL, or the reason for a refusal. */
-const char *oidc_check_id_token(json_t *claims, const char *client_id, const char *nonce);
-/* A name such as realm_access.roles also reaches into objects. NULL: there is no such claim. */
+/*
+ * What OpenID Connect Core 3.1.3.7 asks beyond jwt_validate(). Besides the client, the token may have only the trusted
+ * audiences, a list or NULL. Returns NULL, or the reason for a refusal.
+ */
+const char *oidc_check_id_token(json_t *claims, const char *client_id, json_t *trusted_audiences, const char *nonce);
+/* A name such as realm_access.roles also reaches into objects. NULL: it is missing, or _claim_names lists it. */
 json_t *oidc_find_claim(json_t *claims, const char *name);
 /* Appends the groups in a claim as struct identity has them (authorizer.h). False: they are unknown. */
 bool oidc_read_groups(json_t *claims, const char *name, struct buf *groups);
 /* The issuer without its scheme, as in ARNs and condition keys. */
 const char *oidc_issuer_name(const char *issuer);
 /*
- * Appends the condition key ISSUER:CLAIM (iam/policy.h) for each claim, except aud, an unverified email, and claims
- * whose names differ only in case.
+ * Appends the condition key ISSUER:CLAIM (iam/policy.h) for each claim, except aud, an unverified email, those in
+ * _claim_names, and those whose names differ only in case.
  */
 void oidc_add_attributes(const char *issuer, json_t *claims, struct buf *attributes);
 /* What people call the token's owner. It need not be unique. */

@@ -35,10 +35,8 @@ function takeResponse() {
 /** @param {Record<string, string>} response */
 async function finishWithProvider(response) {
   const { ticket, code, state, iss, error, error_description: description } = response;
-  // Anybody can send a link with an error's text, so it is shown only after a sign-in that began here.
-  if (error && ticket) throw new Error(`The identity provider has refused the sign-in: ${description ?? error}`);
-  if (code) await signIn({ ticket, code, state, iss });
-  else if (!error && !session.user && session.provider) await goToProvider();
+  if (code || error) await signIn({ ticket, code, state, iss, error: error && (description || error) });
+  else if (!session.user && session.provider) await goToProvider();
 }
 
 /** The token of a sign-in link is in the fragment, which browsers do not send, and is removed from the history. */

@@ -234,6 +234,20 @@ enum policy_decision caller_decide_as(const struct caller *caller, const char *p
 	return decision;
 }
 
+bool caller_could_be_allowed(const char *principal, const struct caller_request *request, const char *resource_policy)
+{
+	struct evaluation e = { request, .context = { .optimistic = true } };
+
+	buf_init(&e.of_caller, ATTRIBUTES_MAX);
+	buf_init(&e.of_resource, ATTRIBUTES_MAX);
+	e.context.attributes[SET_OF_REQUEST] = request->attributes;
+	policy_add_attribute(&e.of_caller, POLICY_PRINCIPAL_KEY, "", str_of(principal));
+	enum policy_decision decision = decide_by_text(&e, resource_policy);
+
+	end_evaluation(&e);
+	return decision == POLICY_ALLOWS;
+}
+
 bool caller_names_action(const struct control *control, const struct caller *caller, const char *action)
 {
 	struct role_session session;

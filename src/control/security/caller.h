@@ -36,6 +36,8 @@ enum policy_decision caller_decide(const struct control *control, const struct c
 /* The same by the resource's policy alone, for a principal such as "Federated:ARN". */
 enum policy_decision caller_decide_as(const struct caller *caller, const char *principal,
 				      const struct caller_request *request, const char *resource_policy);
+/* Whether that could allow some request with these attributes, whatever the other condition keys are. */
+bool caller_could_be_allowed(const char *principal, const struct caller_request *request, const char *resource_policy);
 /* Whether its own policy has an Allow for the action, on whichever resources. */
 bool caller_names_action(const struct control *control, const struct caller *caller, const char *action);
 /* "this access key" or "this role", for messages about its policy. */

@@ -57,19 +57,38 @@ static bool is_trusted(const struct caller *caller, const json_t *federated, con
 
 /*
  * A role that trusts the provider whatever the claims are was written for STS, which accepts only certain audiences.
- * Here it would go to everybody whom the provider knows, and for Google that is the whole world.
+ * Here it would go to everybody whom the provider knows, and for Google that is the whole world. The session's name is
+ * no claim, and many providers let people choose it.
  */
-static json_t *list_roles(const struct control *control, const struct caller *caller, const json_t *provider,
-			  struct bytes attributes)
+static bool needs_claims(const struct caller *caller, const json_t *federated, const json_t *role, const json_t *arn,
+			 const char *name)
 {
-	json_t *federated = json_sprintf("Federated:%s", provider_get_arn(provider)), *roles = json_object(), *role;
+	struct buf attributes;
+
+	buf_init(&attributes, ATTRIBUTES_MAX);
+	policy_add_attribute(&attributes, "sts:", "RoleSessionName", str_of(name));
+	bool trusts_anybody = is_trusted(caller, federated, role, arn, bytes_of_buf(&attributes));
+
+	buf_release(&attributes);
+	return !trusts_anybody;
+}
+
+static json_t *format_federated(const json_t *provider)
+{
+	return json_sprintf("Federated:%s", provider_get_arn(provider));
+}
+
+static json_t *list_roles(const struct control *control, const struct caller *caller, const json_t *provider,
+			  const char *name, struct bytes attributes)
+{
+	json_t *federated = format_federated(provider), *roles = json_object(), *role;
 	const char *id;
 
 	json_object_foreach(store_records(control->store, STORE_ROLES), id, role) {
 		json_t *arn = keys_format_principal(control, id);
 
 		if (is_trusted(caller, federated, role, arn, attributes) &&
-		    !is_trusted(caller, federated, role, arn, BYTES_NULL))
+		    needs_claims(caller, federated, role, arn, name))
 			json_object_set_new(roles, key_get_name(role),
 					    json_pack("{s:s, s:O}", "id", id, "trustPolicy",
 						      key_json_trust_policy(role)));
@@ -79,21 +98,52 @@ static json_t *list_roles(const struct control *control, const struct caller *ca
 	return roles;
 }
 
+/* Appends the condition keys that every sign-in has. */
+static void add_sign_in_attributes(const json_t *provider, const char *name, struct buf *attributes)
+{
+	policy_add_attribute(attributes, oidc_issuer_name(provider_get_url(provider)), ":aud",
+			     str_of(provider_get_client_id(provider)));
+	policy_add_attribute(attributes, "sts:", "RoleSessionName", str_of(name));
+}
+
+json_t *people_list_possible_roles(const struct control *control, const json_t *provider)
+{
+	json_t *federated = format_federated(provider), *names = json_array(), *role;
+	const struct caller anybody = { 0 };
+	struct buf attributes;
+	const char *id;
+
+	buf_init(&attributes, ATTRIBUTES_MAX);
+	add_sign_in_attributes(provider, "", &attributes);
+	json_object_foreach(store_records(control->store, STORE_ROLES), id, role) {
+		json_t *arn = keys_format_principal(control, id);
+		const struct caller_request request = { "sts:" WEB_IDENTITY_ACTION, json_string_value(arn),
+							bytes_of_buf(&attributes) };
+
+		if (caller_could_be_allowed(json_string_value(federated), &request, key_get_trust_policy(role)) &&
+		    needs_claims(&anybody, federated, role, arn, ""))
+			json_array_append_new(names, json_string(key_get_name(role)));
+		json_decref(arn);
+	}
+	buf_release(&attributes);
+	json_decref(federated);
+	return names;
+}
+
 json_t *people_admit(const struct control *control, const struct caller *caller, json_t *claims, int64_t expires_ms)
 {
 	const char *provider_id = NULL;
 	const json_t *provider = people_find_provider(control, &provider_id);
-	const char *issuer = provider_get_url(provider), *client_id = provider_get_client_id(provider);
+	const char *client_id = provider_get_client_id(provider);
 	json_t *name = format_name(claims);
 	struct buf attributes;
 
 	buf_init(&attributes, ATTRIBUTES_MAX);
-	oidc_add_attributes(issuer, claims, &attributes);
-	policy_add_attribute(&attributes, oidc_issuer_name(issuer), ":aud", str_of(client_id));
-	policy_add_attribute(&attributes, "sts:", "RoleSessionName", str_of(json_string_value(name)));
+	oidc_add_attributes(provider_get_url(provider), claims, &attributes);
+	add_sign_in_attributes(provider, json_string_value(name), &attributes);
 	/* The value that did not fit could be the one that a Deny names. */
-	json_t *roles =
-		attributes.bad ? json_object() : list_roles(control, caller, provider, bytes_of_buf(&attributes));
+	json_t *roles = attributes.bad ? json_object() :
+			list_roles(control, caller, provider, json_string_value(name), bytes_of_buf(&attributes));
 
 	buf_release(&attributes);
 	return json_pack("{s:o, s:O, s:I, s:I, s:s, s:s, s:o}", "name", name, "subject", json_object_get(claims, "sub"),

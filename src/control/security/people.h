@@ -26,6 +26,8 @@ json_t *people_find_provider(const struct control *control, const char **ret_id)
  * provider, clientId, roles }. `roles` has, by name, those whose trust policies accept the claims. It may be empty.
  */
 json_t *people_admit(const struct control *control, const struct caller *caller, json_t *claims, int64_t expires_ms);
+/* A new array: the names of the roles that somebody with the right claims can get from the console's provider. */
+json_t *people_list_possible_roles(const struct control *control, const json_t *provider);
 /* Whether the token and the provider still hold. */
 bool people_is_admitted(const struct control *control, const json_t *person);
 /* Issues a key for one of the person's roles. False: the person does not have that role, or not any more. */

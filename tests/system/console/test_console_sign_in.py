@@ -22,6 +22,12 @@ def failure(page):
     return page.body["failure"]
 
 
+def set_provider(plane, provider, issuer, *options):
+    return plane.run(f"{BUILD}/moldau", "roles", "set-provider", issuer, "--client-id", CLIENT_ID, "--provider-ca",
+                     provider.ca.certificate, "--client-secret-file", "client-secret", "--console-url",
+                     "https://kafka.test", *options)
+
+
 def assert_secret_is_hidden(plane):
     texts = [Path(path).read_text() for path in ("log", f"{plane.dir}/audit.log")]
     assert "canary" not in "".join(texts) + moldau(plane, "roles", "list-providers", "--output", "json")
@@ -38,7 +44,8 @@ def test_a_sign_in_is_refused_unless_everything_fits():
         for reason, claims in [
             ("issuer", {"iss": provider.issuer + "/"}),
             ("another audience", {"aud": "kafka"}),
-            ("no azp", {"aud": [CLIENT_ID, "other"]}),
+            ("further audiences", {"aud": [CLIENT_ID, "other"]}),
+            ("further audiences", {"aud": [CLIENT_ID, "other"], "azp": CLIENT_ID}),
             ("another client", {"aud": [CLIENT_ID, "other"], "azp": "other"}),
             ("nonce", {"nonce": "other"}),
             ("nonce", {"nonce": None}),
@@ -48,11 +55,22 @@ def test_a_sign_in_is_refused_unless_everything_fits():
         ]:
             assert reason in failure(provider.sign_in(**{"groups": ["support"]} | claims)), claims
 
+        provider.set_up(plane, "--trusted-audience", "project")
+        assert provider.sign_in(groups=["support"], aud=["project", CLIENT_ID]).body["role"] == "sso-viewer"
+        for audiences in ["project"], ["project", CLIENT_ID, "other"]:
+            assert "audience" in failure(provider.sign_in(groups=["support"], aud=audiences))
+
         mine, other = provider.visit(page, groups="support"), provider.visit(page, groups="platform")
         for reason, changes in [("not begun", {"state": other["state"]}), ("not begun", {"ticket": ""}),
-                                ("invalid_grant", {"code": other["code"]}), ("another issuer", {"iss": "https://a"})]:
+                                ("invalid_grant", {"code": other["code"]}), ("another issuer", {"iss": "https://a"}),
+                                ("refused the sign-in: no", {"error": "no"}),
+                                ("not begun", {"error": "no", "state": ""}),
+                                ("another issuer", {"error": "no", "iss": "https://a"})]:
             page.sign_in(**mine | changes)
             assert reason in failure(page) and "canary" not in failure(page), changes
+        provider.discovery = {"authorization_response_iss_parameter_supported": True}
+        assert page.sign_in(**mine) == 403 and "another issuer" in failure(page)
+        mine["iss"] = provider.issuer
         assert page.sign_in(**mine) == 200
         assert page.sign_in(**mine) == 403 and "has been used" in failure(page)
 
@@ -66,7 +84,8 @@ def test_a_sign_in_is_refused_unless_everything_fits():
         provider.secret = "changed"
         assert failure(provider.sign_in()).count("invalid_client") == 1
         for reason, discovery in [("calls itself", {"issuer": provider.url}),
-                                  ("no https URL", {"token_endpoint": "http://provider.test/token"})]:
+                                  ("no https URL", {"token_endpoint": "http://provider.test/token"}),
+                                  ("no https URL", {"token_endpoint": "http://127.0.0.1:1/token"})]:
             provider.discovery = discovery
             assert page.send("POST", "/console/sign-in", {}) == 503 and reason in page.body["failure"]
         assert_secret_is_hidden(plane)
@@ -78,6 +97,11 @@ def test_claims_that_are_missing_or_unverified_give_no_role():
         arn, name = provider.set_up(plane, *ROLES).split()[0], provider.issuer.removeprefix("https://")
         assert "has not sent your groups" in failure(provider.sign_in())
         assert "too many groups" in failure(provider.sign_in(_claim_names={"groups": "src1"}))
+        assert "too many groups" in failure(provider.sign_in(groups=["platform"], _claim_names={"groups": "src1"}))
+        provider.user_info = {"sub": "1", "email": "alice@example.com", "email_verified": True}
+        provider.person = {"sub": "1", "groups": ["support"]}
+        page = Page()
+        assert page.sign_in(**provider.go(page)) == 200 and page.body["person"] == "alice@example.com"
         provider.user_info = {"sub": "2", "groups": ["platform"]}
         assert "No role" in failure(provider.sign_in())
         assert provider.sign_in(sub="2").body["role"] == "sso-admin"
@@ -99,6 +123,13 @@ def test_claims_that_are_missing_or_unverified_give_no_role():
 
         Path("trust.json").write_text(json.dumps({"Statement": statement | {"Effect": "Allow"}}))
         moldau(plane, "roles", "create", "workload", "--full-access", "--trust-policy", "trust.json")
+        for role, key, value in ("named", "sts:RoleSessionName", "a*"), ("job", f"{name}:aud", "sts.amazonaws.com"):
+            Path("trust.json").write_text(json.dumps({"Version": "2012-10-17", "Statement": statement | {
+                "Effect": "Allow", "Condition": {"StringLike": {key: value}}}}))
+            moldau(plane, "roles", "create", role, "--full-access", "--trust-policy", "trust.json")
+        result = json.loads(provider.set_up(plane, *ROLES[2:], "--output", "json"))
+        assert sorted(result["otherRoles"]) == ["sso-admin", "staff"]
+        assert "people can also get the role staff" in set_provider(plane, provider, provider.issuer).stderr
         provider.set_up(plane, *ROLES, "--groups-claim", "roles")
         provider.set_up(plane, *ROLES)
         assert provider.sign_in(groups=["platform"], roles=["support"]).body["roles"] == ["sso-viewer"]
@@ -204,9 +235,7 @@ def test_behind_a_proxy_and_with_mistakes_in_the_command():
             ("audience for STS", provider.issuer, ["--key-set", "keys.json", "--audience", CLIENT_ID]),
             ("name of a ready role", provider.issuer, ["--topic-users", "shop=a"]),
         ]:
-            r = plane.run(f"{BUILD}/moldau", "roles", "set-provider", issuer, "--client-id", CLIENT_ID, "--provider-ca",
-                          provider.ca.certificate, "--client-secret-file", "client-secret", "--console-url",
-                          "https://kafka.test", *options)
+            r = set_provider(plane, provider, issuer, *options)
             assert r.returncode != 0 and reason in r.stderr and CLIENT_SECRET not in r.stderr, r.stderr
 
 

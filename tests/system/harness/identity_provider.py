@@ -80,6 +80,7 @@ class IdentityProvider(mock_http.Server):
         self.issuer, self.secret = f"{self.url}/realm", CLIENT_SECRET
         self.person, self.user_info, self.discovery, self.codes, self.applications = {}, {}, {}, {}, {}
         self.grants, self.hangs, self.released = [], set(), threading.Event()
+        self.refusal = None  # the parameters of an error, which it sends instead of a code
 
     def take_fault(self, operation, _):
         return self.released if operation in self.hangs else None
@@ -92,7 +93,8 @@ class IdentityProvider(mock_http.Server):
         self.asked = dict(urllib.parse.parse_qsl(urllib.parse.urlsplit(url).query))
         code = secrets.token_hex()
         self.codes[code] = self.asked, self.person
-        return self.asked["redirect_uri"] + "?" + urllib.parse.urlencode({"code": code, "state": self.asked["state"]})
+        response = (self.refusal or {"code": code}) | {"state": self.asked["state"]}
+        return self.asked["redirect_uri"] + "?" + urllib.parse.urlencode(response)
 
     def set_up(self, plane, *options, console_url=None):
         Path("client-secret").write_text(CLIENT_SECRET + "\r\n")
@@ -103,6 +105,10 @@ class IdentityProvider(mock_http.Server):
     def visit(self, page, **claims):
         """Goes to the provider as a person, and returns what the page would send to finish the sign-in."""
         self.person = {"sub": "1", "preferred_username": "alice"} | claims
+        return self.go(page)
+
+    def go(self, page):
+        """The same with exactly the claims in `person`."""
         assert page.send("POST", "/console/sign-in", {}) == 200, page.body
         query = urllib.parse.urlsplit(self.authorize(page.body["url"])).query
         return dict(urllib.parse.parse_qsl(query), ticket=page.body["ticket"])

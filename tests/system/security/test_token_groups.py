@@ -42,6 +42,8 @@ def test_a_group_allows_and_its_deny_wins(cluster):
     assert describe(cluster, "sales", groups=["Sales EU", "interns"]) == DENIED
     assert [describe(cluster, "sales", "own", **claims)
             for claims in ({"groups": []}, {"groups": ["interns"]}, {}, {"groups": [1]})] == [0, DENIED, DENIED, DENIED]
+    assert describe(cluster, "sales", "own", groups=[], _claim_names={"groups": "src1"}) == DENIED
+    assert describe(cluster, "sales", "own", groups=[], _claim_names={"address": "src1"}) == 0
     assert describe(cluster, "sales", groups=["x" * 200 + name for name in MANY_GROUPS]) is None
 
     token = cluster.issuer.token("app", groups=[name * 4 for name in MANY_GROUPS] + ["Sales EU"])

@@ -37,6 +37,7 @@ static const struct shape client_shape[] = {
 	{ "consoleUrl", SHAPE_STRING, .required = true, .min = 1, .max = 255 },
 	{ "groupsClaim", SHAPE_STRING, .min = 1, .max = 128 },
 	{ "scope", SHAPE_STRING, .min = 1, .max = 512 },
+	{ "trustedAudiences", SHAPE_STRINGS, .max = AUDIENCES_MAX },
 	{ "trustedCertificates", SHAPE_TEXT, .min = 1, .max = 32768 },
 	{ 0 },
 };
@@ -151,14 +152,15 @@ static json_t *find_provider(const struct control *control, const char *url, cha
 	return NULL;
 }
 
-static json_t *render_provider(const json_t *provider)
+static json_t *render_provider(const struct control *control, const json_t *provider)
 {
 	json_t *client = json_copy(provider_get_client(provider));
+	json_t *roles = client ? people_list_possible_roles(control, provider) : NULL;
 
 	json_object_del(client, "secret");
-	return json_pack("{s:O, s:O, s:O, s:o*, s:O}", "arn", provider_json_arn(provider), "url",
+	return json_pack("{s:O, s:O, s:O, s:o*, s:o*, s:O}", "arn", provider_json_arn(provider), "url",
 			 provider_json_url(provider), "audiences", provider_get_audiences(provider), "client", client,
-			 "creationTime", provider_get_creation_time(provider));
+			 "signInRoles", roles, "creationTime", provider_get_creation_time(provider));
 }
 
 static bool check_key_set(struct call *call)
@@ -252,7 +254,7 @@ void handle_put_provider(struct call *call)
 	json_object_update_new(provider, json_pack("{s:o, s:o}", "arn", arn, "creationTime", record_now()));
 	store_put(control->store, STORE_PROVIDERS, id, provider);
 	call_note_resource(call, json_string_value(arn));
-	call_respond(call, render_provider(provider));
+	call_respond(call, render_provider(control, provider));
 	json_decref(provider);
 }
 
@@ -262,7 +264,7 @@ void handle_list_providers(struct call *call)
 	const char *id;
 
 	json_object_foreach(store_records(call->control->store, STORE_PROVIDERS), id, provider)
-		json_object_set_new(items, id, render_provider(provider));
+		json_object_set_new(items, id, render_provider(call->control, provider));
 	call_respond_with_page(call, "identityProviders", items);
 }
 
@@ -275,6 +277,6 @@ void handle_delete_provider(struct call *call)
 		call_fail(call, API_NOT_FOUND, "url", "The provider %.300s does not exist.", call->resource);
 		return;
 	}
-	call_respond(call, render_provider(provider));
+	call_respond(call, render_provider(call->control, provider));
 	store_delete(call->control->store, STORE_PROVIDERS, id);
 }
