@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "auth/reader_key.h"
+#include "base/buf.h"
 #include "base/mem.h"
 #include "base/search.h"
 #include "base/strings.h"
@@ -104,82 +105,101 @@ uint32_t auth_seek_acl(const struct auth_state *s, const struct acl *key)
 	return find_position(key, s->acls, s->acls_n, sizeof *s->acls, auth_compare_acls);
 }
 
-enum edit { APPEND, INSERT, REMOVE };
-
-struct record_kind {
-	size_t size, path_offset;
-	compare_fn *compare;
+/* The decoys need the shapes that are in use. In a sorted array of all uses, a change finds them without a scan. */
+struct shape_use {
+	int mechanism;			/* less 1 */
+	struct decoy_shape shape;
+	struct str path;		/* of the user's node */
 };
 
-#define RECORD_KIND(type, compare) ((struct record_kind){ sizeof(type), offsetof(type, origin.path), compare })
+struct whole_state {
+	struct auth_state visible;
+	struct shape_use *shape_uses;
+	uint32_t shape_uses_n;
+};
 
-static struct str path_of(const void *record, struct record_kind kind)
+static int compare_shapes(const struct shape_use *x, const struct shape_use *y)
 {
-	return *(const struct str *)((const char *)record + kind.path_offset);
+	return x->mechanism != y->mechanism ? x->mechanism - y->mechanism : decoy_compare_shapes(&x->shape, &y->shape);
 }
 
-/* n if there is none. Two nodes can have the same record. */
-static uint32_t find_by_path(const char *v, uint32_t n, const void *record, struct record_kind kind)
+static int compare_shape_uses(const void *a, const void *b)
 {
-	uint32_t at = find_position(record, v, n, kind.size, kind.compare);
+	const struct shape_use *x = a, *y = b;
+	int order = compare_shapes(x, y);
 
-	while (at < n && !str_eq(path_of(v + at * kind.size, kind), path_of(record, kind)))
-		at++;
-	return at;
+	return order != 0 ? order : str_cmp(x->path, y->path);
 }
 
-/* Returns the array. Its capacity is at least the next power of two, so it need not be stored. */
-static void *edit_records(void *records, uint32_t *n, const void *record, struct record_kind kind, enum edit edit)
+enum record_type { ACLS, USERS, QUOTAS, KEYS, OWNERS, READERS, SHAPE_USES, RECORD_TYPE_N };
+
+static const struct record_layout {
+	size_t size, path_offset;
+	compare_fn *compare;
+} layouts[RECORD_TYPE_N] = {
+	[ACLS] = { sizeof(struct acl), offsetof(struct acl, origin.path), auth_compare_acls },
+	[USERS] = { sizeof(struct auth_user), offsetof(struct auth_user, origin.path), compare_names },
+	[QUOTAS] = { sizeof(struct auth_quota), offsetof(struct auth_quota, origin.path), auth_compare_quotas },
+	[KEYS] = { sizeof(struct access_key), offsetof(struct access_key, origin.path), compare_keys },
+	[OWNERS] = { sizeof(struct auth_owner), offsetof(struct auth_owner, path), compare_names },
+	[READERS] = { sizeof(struct str), 0, compare_names },
+	[SHAPE_USES] = { sizeof(struct shape_use), offsetof(struct shape_use, path), compare_shape_uses },
+};
+
+/*
+ * One request may create or delete hundreds of records. Moving half of an array for each would make that cost grow with
+ * the records that are already there, so the edits are collected and merged, and each record moves at most twice.
+ * Loading a snapshot is the same merge into empty arrays.
+ */
+struct edits {
+	const struct record_layout *layout;
+	struct buf added, removed;	/* arrays of records */
+};
+
+enum edit { INSERT, REMOVE };
+
+static void begin_edits(struct edits edits[RECORD_TYPE_N])
 {
-	char *v = records;
-
-	if (edit == REMOVE) {
-		uint32_t at = find_by_path(v, *n, record, kind);
-
-		if (at < *n)
-			memmove(v + at * kind.size, v + (at + 1) * kind.size, (--*n - at) * kind.size);
-		return v;
+	for (enum record_type type = 0; type < RECORD_TYPE_N; type++) {
+		edits[type].layout = &layouts[type];
+		buf_init(&edits[type].added, SIZE_MAX / 2);
+		buf_init(&edits[type].removed, SIZE_MAX / 2);
 	}
-	uint32_t at = edit == APPEND ? *n : find_position(record, records, *n, kind.size, kind.compare);
+}
 
-	if ((*n & (*n - 1)) == 0)
-		v = mem_resize(v, (*n ? (size_t)*n * 2 : 1) * kind.size);
-	memmove(v + (at + 1) * kind.size, v + at * kind.size, ((*n)++ - at) * kind.size);
-	memcpy(v + at * kind.size, record, kind.size);
-	return v;
+static struct str path_of(const void *record, const struct record_layout *layout)
+{
+	return *(const struct str *)((const char *)record + layout->path_offset);
+}
+
+/* Two nodes can have the same record. */
+static bool is_same_record(const void *a, const void *b, const struct record_layout *layout)
+{
+	return str_eq(path_of(a, layout), path_of(b, layout)) && layout->compare(a, b) == 0;
+}
+
+static void note_edit(struct edits *edits, const void *record, enum edit edit)
+{
+	struct buf *added = &edits->added;
+	size_t size = edits->layout->size;
+
+	if (edit == INSERT) {
+		buf_put(added, record, size);
+		return;
+	}
+	for (size_t at = 0; at < added->len; at += size)
+		if (is_same_record(added->p + at, record, edits->layout)) {
+			added->len -= size;
+			memmove(added->p + at, added->p + added->len, size);
+			return;
+		}
+	buf_put(&edits->removed, record, size);
 }
 
 static void sort(void *v, uint32_t n, size_t size, compare_fn *compare)
 {
 	if (n > 1)
 		qsort(v, n, size, compare);
-}
-
-/*
- * One request may create or delete hundreds of ACLs. Moving half of the array for each would make that cost grow with
- * the ACLs that are already there, so the edits are collected, and each ACL then moves at most twice.
- */
-struct acl_edits {
-	struct acl *added;
-	uint32_t *removed;		/* positions in the state's array */
-	uint32_t added_n, added_capacity, removed_n, removed_capacity;
-};
-
-static void note_acl_edit(const struct auth_state *s, struct acl_edits *edits, const struct acl *acl, enum edit edit)
-{
-	if (edit != REMOVE) {
-		vector_push(edits->added, edits->added_n, edits->added_capacity, *acl);
-		return;
-	}
-	for (uint32_t i = 0; i < edits->added_n; i++)
-		if (str_eq(edits->added[i].origin.path, acl->origin.path)) {
-			edits->added[i] = edits->added[--edits->added_n];
-			return;
-		}
-	uint32_t at = find_by_path((const char *)s->acls, s->acls_n, acl, RECORD_KIND(struct acl, auth_compare_acls));
-
-	if (at < s->acls_n)
-		vector_push(edits->removed, edits->removed_n, edits->removed_capacity, at);
 }
 
 static int compare_positions(const void *a, const void *b)
@@ -189,46 +209,96 @@ static int compare_positions(const void *a, const void *b)
 	return (x > y) - (x < y);
 }
 
-static void remove_acls(struct auth_state *s, uint32_t *positions, uint32_t n)
+/* Returns how many of the n records are left. */
+static uint32_t remove_records(char *v, uint32_t n, const struct edits *edits)
 {
-	uint32_t gap = 0;
+	const struct record_layout *layout = edits->layout;
+	size_t size = layout->size;
+	uint32_t *positions = NULL, positions_n = 0, capacity = 0, gap = 0;
 
-	sort(positions, n, sizeof *positions, compare_positions);
-	for (uint32_t i = 0; i < n; i++) {
-		uint32_t first = positions[i] + 1, end = i + 1 < n ? positions[i + 1] : s->acls_n;
+	for (size_t offset = 0; offset < edits->removed.len; offset += size) {
+		const void *record = edits->removed.p + offset;
+		uint32_t at = find_position(record, v, n, size, layout->compare);
+
+		while (at < n && !is_same_record(v + at * size, record, layout))
+			at++;
+		if (at < n)
+			vector_push(positions, positions_n, capacity, at);
+	}
+	sort(positions, positions_n, sizeof *positions, compare_positions);
+	for (uint32_t i = 0; i < positions_n; i++) {
+		uint32_t first = positions[i] + 1, end = i + 1 < positions_n ? positions[i + 1] : n;
 
 		if (end < first)	/* the position is listed again */
 			continue;
 		gap++;
-		memmove(&s->acls[first - gap], &s->acls[first], (end - first) * sizeof *s->acls);
+		memmove(v + (first - gap) * size, v + first * size, (end - first) * size);
 	}
-	s->acls_n -= gap;
+	mem_free(positions);
+	return n - gap;
 }
 
-static void insert_acls(struct auth_state *s, struct acl *added, uint32_t n)
+/* Returns the array, which may have moved. Releases the edits. */
+static void *merge_edits(void *records, uint32_t *n, struct edits *edits)
 {
-	uint32_t end = s->acls_n;
+	size_t size = edits->layout->size;
+	uint32_t added_n = (uint32_t)(edits->added.len / size), end = remove_records(records, *n, edits);
 
-	if (n == 0)
-		return;
-	sort(added, n, sizeof *added, auth_compare_acls);
-	s->acls_n += n;
-	vector_resize(s->acls, s->acls_n);
-	while (n-- > 0) {
-		uint32_t at = find_position(&added[n], s->acls, end, sizeof *added, auth_compare_acls);
+	must(!edits->added.bad && !edits->removed.bad);
+	*n = end + added_n;
+	char *v = added_n > 0 ? vector_reallocate(records, *n, size) : records;
 
-		memmove(&s->acls[at + n + 1], &s->acls[at], (end - at) * sizeof *added);
-		s->acls[at + n] = added[n];
+	sort(edits->added.p, added_n, size, edits->layout->compare);
+	for (uint32_t i = added_n; i-- > 0;) {
+		const void *record = edits->added.p + i * size;
+		uint32_t at = find_position(record, v, end, size, edits->layout->compare);
+
+		memmove(v + (at + i + 1) * size, v + at * size, (end - at) * size);
+		memcpy(v + (at + i) * size, record, size);
 		end = at;
 	}
+	buf_release(&edits->added);
+	buf_release(&edits->removed);
+	return v;
 }
 
-static void apply_acl_edits(struct auth_state *s, struct acl_edits *edits)
+static void collect_decoy_shapes(struct whole_state *whole)
 {
-	remove_acls(s, edits->removed, edits->removed_n);
-	insert_acls(s, edits->added, edits->added_n);
-	mem_free(edits->removed);
-	mem_free(edits->added);
+	const struct shape_use *uses = whole->shape_uses;
+	uint32_t n = whole->shape_uses_n;
+
+	memset(whole->visible.decoys, 0, sizeof whole->visible.decoys);
+	for (uint32_t at = 0; at < n; at = lower_bound(i, n, compare_shapes(&uses[i], &uses[at]) <= 0)) {
+		struct decoy_shapes *shapes = &whole->visible.decoys[uses[at].mechanism];
+
+		if (shapes->n < DECOY_SHAPES_MAX)
+			shapes->v[shapes->n++] = uses[at].shape;
+	}
+}
+
+static void apply_edits(struct auth_state *s, struct edits edits[RECORD_TYPE_N])
+{
+	struct whole_state *whole = (struct whole_state *)s;
+
+	s->acls = merge_edits(s->acls, &s->acls_n, &edits[ACLS]);
+	s->users = merge_edits(s->users, &s->users_n, &edits[USERS]);
+	s->quotas = merge_edits(s->quotas, &s->quotas_n, &edits[QUOTAS]);
+	s->keys = merge_edits(s->keys, &s->keys_n, &edits[KEYS]);
+	s->owners = merge_edits(s->owners, &s->owners_n, &edits[OWNERS]);
+	s->readers = merge_edits(s->readers, &s->readers_n, &edits[READERS]);
+	whole->shape_uses = merge_edits(whole->shape_uses, &whole->shape_uses_n, &edits[SHAPE_USES]);
+	collect_decoy_shapes(whole);
+}
+
+static void note_shape_uses(struct edits *edits, const struct auth_user *user, enum edit edit)
+{
+	for (int i = 0; i < 2; i++) {
+		if (user->credentials[i].iterations == 0)
+			continue;
+		struct shape_use use = { i, decoy_shape_of(&user->credentials[i]), user->origin.path };
+
+		note_edit(edits, &use, edit);
+	}
 }
 
 static void edit_single_node(struct auth_state *s, struct auth_origin origin, struct bytes value, bool exists)
@@ -249,8 +319,8 @@ static void edit_single_node(struct auth_state *s, struct auth_origin origin, st
 	}
 }
 
-static void edit_node(struct auth_state *s, struct acl_edits *acls, struct auth_origin origin, struct bytes value,
-		      enum edit edit)
+static void edit_node(struct auth_state *s, struct edits edits[RECORD_TYPE_N], struct auth_origin origin,
+		      struct bytes value, enum edit edit)
 {
 	struct str path = origin.path;
 	struct acl acl;
@@ -261,75 +331,27 @@ static void edit_node(struct auth_state *s, struct acl_edits *acls, struct auth_
 
 	if (str_has_prefix(path, STR("/acls/")) && auth_decode_acl(value, &acl)) {
 		acl.origin = origin;
-		note_acl_edit(s, acls, &acl, edit);
+		note_edit(&edits[ACLS], &acl, edit);
 		if (acl.pattern == ACL_PREFIXED)
 			s->prefix_lengths[acl.name.len / 64] |= UINT64_C(1) << acl.name.len % 64;
 	} else if (str_has_prefix(path, STR("/users/")) && auth_decode_user(value, &user)) {
 		user.origin = origin;
-		s->users = edit_records(s->users, &s->users_n, &user, RECORD_KIND(struct auth_user, compare_names),
-					edit);
+		note_edit(&edits[USERS], &user, edit);
+		note_shape_uses(&edits[SHAPE_USES], &user, edit);
 	} else if (str_has_prefix(path, STR("/quotas/")) && auth_decode_quota(value, &quota)) {
 		quota.origin = origin;
-		s->quotas = edit_records(s->quotas, &s->quotas_n, &quota,
-					 RECORD_KIND(struct auth_quota, auth_compare_quotas), edit);
+		note_edit(&edits[QUOTAS], &quota, edit);
 	} else if (str_has_prefix(path, STR(AUTH_KEY_PREFIX)) ? auth_decode_access_key(value, &key) :
 		   str_has_prefix(path, STR(AUTH_SIGNER_PREFIX)) && auth_decode_signer(value, &key)) {
 		key.origin = origin;
-		s->keys = edit_records(s->keys, &s->keys_n, &key, RECORD_KIND(struct access_key, compare_keys), edit);
+		note_edit(&edits[KEYS], &key, edit);
 	} else if (str_has_prefix(path, STR(AUTH_OWNER_PREFIX)) && auth_decode_blob(value, &owner.contents)) {
-		s->owners = edit_records(s->owners, &s->owners_n, &owner,
-					 (struct record_kind){ sizeof owner, 0, compare_names }, edit);
+		note_edit(&edits[OWNERS], &owner, edit);
 	} else if (str_skip_prefix(&path, READER_DIRECTORY) && reader_is_user(path)) {
-		s->readers = edit_records(s->readers, &s->readers_n, &path,
-					  (struct record_kind){ sizeof path, 0, compare_names }, edit);
+		note_edit(&edits[READERS], &path, edit);
 	} else {
 		edit_single_node(s, origin, value, edit != REMOVE);
 	}
-}
-
-static void note_decoy_shapes(struct auth_state *s)
-{
-	memset(s->decoys, 0, sizeof s->decoys);
-	for (uint32_t u = 0; u < s->users_n; u++)
-		for (int i = 0; i < 2; i++)
-			decoy_note_shape(&s->decoys[i], &s->users[u].credentials[i]);
-}
-
-static bool is_shape_in_use(const struct auth_state *s, int mechanism, const struct scram_credential *credential)
-{
-	struct decoy_shapes own = { .n = 0 };
-
-	decoy_note_shape(&own, credential);
-	for (uint32_t u = 0; u < s->users_n; u++) {
-		struct decoy_shapes other = { .n = 0 };
-
-		decoy_note_shape(&other, &s->users[u].credentials[mechanism]);
-		if (memcmp(&own, &other, sizeof own) == 0)
-			return true;
-	}
-	return false;
-}
-
-/*
- * Follows the change of one user without reading all others. Returns false if that is needed after all: a shape has
- * lost its last user, or there are so many shapes that the users' names decide which are kept.
- */
-static bool update_decoy_shapes(struct auth_state *s, struct bytes before, struct bytes after)
-{
-	struct auth_user removed, added;
-	bool is_removed = before.len >= 0 && auth_decode_user(before, &removed);
-	bool is_added = after.len >= 0 && auth_decode_user(after, &added);
-
-	for (int i = 0; i < 2; i++) {
-		if (is_added)
-			decoy_note_shape(&s->decoys[i], &added.credentials[i]);
-		if (s->decoys[i].n == DECOY_SHAPES_MAX)
-			return false;
-		if (is_removed && removed.credentials[i].iterations != 0 &&
-		    !is_shape_in_use(s, i, &removed.credentials[i]))
-			return false;
-	}
-	return true;
 }
 
 /* Of an array with so many elements, which begins with these three. */
@@ -356,60 +378,50 @@ struct auth_state *auth_state_load(struct bytes snapshot)
 {
 	if (snapshot.len <= 0)
 		return NULL;
-	struct auth_state *s = mem_alloc(sizeof *s);
+	struct auth_state *s = mem_alloc(sizeof(struct whole_state));
 
 	s->broker_key = BYTES_NULL;
 	for (int d = 0; d < AUTH_DIRECTORY_N; d++)
 		s->directory_versions[d] = -1;
 	struct mp_reader r = open_copy(s, snapshot);
-	struct acl_edits acls = { 0 };
+	struct edits edits[RECORD_TYPE_N];
 
+	begin_edits(edits);
 	for (uint32_t n = mp_array(&r); n > 0 && mp_ok(&r); n--) {
 		struct auth_origin origin = read_origin(&r, 4);
 		struct bytes value = mp_bin(&r);
 
 		if (mp_ok(&r))
-			edit_node(s, &acls, origin, value, APPEND);
+			edit_node(s, edits, origin, value, INSERT);
 	}
-	apply_acl_edits(s, &acls);
+	apply_edits(s, edits);
 	if (!mp_end(&r)) {
 		auth_state_free(s);
 		return NULL;
 	}
-	sort(s->users, s->users_n, sizeof *s->users, compare_names);
-	sort(s->quotas, s->quotas_n, sizeof *s->quotas, auth_compare_quotas);
-	sort(s->keys, s->keys_n, sizeof *s->keys, compare_keys);
-	sort(s->readers, s->readers_n, sizeof *s->readers, compare_names);
-	sort(s->owners, s->owners_n, sizeof *s->owners, compare_names);
-	note_decoy_shapes(s);
 	return s;
 }
 
 bool auth_state_update(struct auth_state *s, struct bytes changes)
 {
-	bool has_current_shapes = true;
-
 	if (changes.len <= s->changes_bytes)
 		return true;
 	struct bytes unseen = { changes.p + s->changes_bytes, changes.len - s->changes_bytes };
 	struct mp_reader r = open_copy(s, unseen);
-	struct acl_edits acls = { 0 };
+	struct edits edits[RECORD_TYPE_N];
 
+	begin_edits(edits);
 	s->changes_bytes = changes.len;
 	while (mp_ok(&r) && !mp_end(&r)) {
 		struct auth_origin origin = read_origin(&r, 5);
 		struct bytes before = mp_bin(&r), after = mp_bin(&r);
 
 		if (mp_ok(&r) && before.len >= 0)
-			edit_node(s, &acls, origin, before, REMOVE);
+			edit_node(s, edits, origin, before, REMOVE);
 		if (mp_ok(&r) && after.len >= 0)
-			edit_node(s, &acls, origin, after, INSERT);
-		if (mp_ok(&r) && has_current_shapes && str_has_prefix(origin.path, STR("/users/")))
-			has_current_shapes = update_decoy_shapes(s, before, after);
+			edit_node(s, edits, origin, after, INSERT);
 	}
-	apply_acl_edits(s, &acls);
-	if (!has_current_shapes)
-		note_decoy_shapes(s);
+	apply_edits(s, edits);
 	return mp_ok(&r);
 }
 
@@ -423,6 +435,7 @@ void auth_state_free(struct auth_state *s)
 	mem_free(s->keys);
 	mem_free(s->readers);
 	mem_free(s->owners);
+	mem_free(((struct whole_state *)s)->shape_uses);
 	while (s->copies_n > 0)
 		mem_free(s->copies[--s->copies_n]);
 	mem_free((void *)s->copies);

@@ -16,7 +16,7 @@ static enum salt_style find_style(struct str salt)
 	return SALT_BASE36;
 }
 
-static int compare_shapes(const struct decoy_shape *a, const struct decoy_shape *b)
+int decoy_compare_shapes(const struct decoy_shape *a, const struct decoy_shape *b)
 {
 	if (a->iterations != b->iterations)
 		return a->iterations < b->iterations ? -1 : 1;
@@ -25,20 +25,9 @@ static int compare_shapes(const struct decoy_shape *a, const struct decoy_shape 
 	return (int)a->style - (int)b->style;
 }
 
-/* The shapes stay sorted, so that the order in which users were added leaves no trace. */
-void decoy_note_shape(struct decoy_shapes *shapes, const struct scram_credential *real)
+struct decoy_shape decoy_shape_of(const struct scram_credential *real)
 {
-	if (real->iterations == 0 || shapes->n == DECOY_SHAPES_MAX)
-		return;
-	struct decoy_shape shape = { real->iterations, real->salt.len, find_style(str_of_bytes(real->salt)) };
-	int at = 0;
-
-	while (at < shapes->n && compare_shapes(&shapes->v[at], &shape) < 0)
-		at++;
-	if (at < shapes->n && compare_shapes(&shapes->v[at], &shape) == 0)
-		return;
-	memmove(&shapes->v[at + 1], &shapes->v[at], (size_t)(shapes->n++ - at) * sizeof shape);
-	shapes->v[at] = shape;
+	return (struct decoy_shape){ real->iterations, real->salt.len, find_style(str_of_bytes(real->salt)) };
 }
 
 static void derive_block(const struct crypto *crypto, const uint8_t *seed, const struct decoy_shape *shape,

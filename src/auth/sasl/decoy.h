@@ -20,12 +20,13 @@ struct decoy_shape {
 	enum salt_style style;
 };
 
-struct decoy_shapes {			/* starts zeroed */
+struct decoy_shapes {			/* the first ones in the order of decoy_compare_shapes() */
 	struct decoy_shape v[DECOY_SHAPES_MAX];
 	int n;
 };
 
-void decoy_note_shape(struct decoy_shapes *shapes, const struct scram_credential *real);
+struct decoy_shape decoy_shape_of(const struct scram_credential *real);
+int decoy_compare_shapes(const struct decoy_shape *a, const struct decoy_shape *b);
 /* `key` is a secret of the cluster. The result refers to ret_salt[SCRAM_SALT_MAX], and matches no password. */
 struct scram_credential decoy_make(const struct crypto *crypto, const struct decoy_shapes *shapes, struct bytes key,
 				   enum digest digest, struct bytes name, uint8_t *ret_salt);

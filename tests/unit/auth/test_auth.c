@@ -270,6 +270,28 @@ static bool model_allows(const struct auth_state *s, int operation, const char *
 	return allowed || (!any && allow_if_no_acl);
 }
 
+/* They are the first of the shapes that the users have, in ascending order. */
+static void check_decoy_shapes(const struct auth_state *state)
+{
+	const struct decoy_shapes *shapes = &state->decoys[0];
+	bool is_used[DECOY_SHAPES_MAX] = { false };
+
+	for (uint32_t u = 0; u < state->users_n; u++) {
+		struct decoy_shape own = decoy_shape_of(&state->users[u].credentials[0]);
+		int at = 0;
+
+		while (at < shapes->n && decoy_compare_shapes(&shapes->v[at], &own) < 0)
+			at++;
+		if (at == DECOY_SHAPES_MAX)
+			continue;
+		cr_assert(at < shapes->n && decoy_compare_shapes(&shapes->v[at], &own) == 0);
+		is_used[at] = true;
+	}
+	for (int i = 0; i < shapes->n; i++)
+		cr_assert(is_used[i]);
+	cr_assert_eq(state->decoys[1].n, 0);
+}
+
 /* As a broker's process does. The changes must give the same state as a new snapshot. */
 static struct auth_state *follow(struct auth_cache *cache, struct auth_state *state)
 {
@@ -291,6 +313,7 @@ static struct auth_state *follow(struct auth_cache *cache, struct auth_state *st
 		cr_assert(str_eq(state->users[i].name, loaded->users[i].name));
 		cr_assert_eq(state->users[i].credentials[0].iterations, loaded->users[i].credentials[0].iterations);
 	}
+	check_decoy_shapes(state);
 	auth_state_free(loaded);
 	return state;
 }
