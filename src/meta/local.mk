@@ -22,6 +22,6 @@ META_LIBS = src/meta/libmeta.a src/wire/libwire.a $(CONF_LIBS)
 src_meta_libmeta_a_SOURCES += %D%/balancing.c %D%/balancing.h %D%/kafka_rule.c %D%/kafka_rule.h
 src_meta_libmeta_a_SOURCES += %D%/directories.c %D%/directories.h %D%/admin/exchange.c %D%/admin/exchange.h
 src_meta_libmeta_a_SOURCES += %D%/admin/floors.c %D%/admin/floors.h %D%/origin.c %D%/origin.h
-src_meta_libmeta_a_SOURCES += %D%/effect.c %D%/effect.h %D%/file_retention.c %D%/file_retention.h
+src_meta_libmeta_a_SOURCES += %D%/effect.c %D%/effect.h %D%/file_retention.c %D%/file_retention.h %D%/settings.h
 src_meta_libmeta_a_SOURCES += %D%/record_settings.c %D%/record_settings.h %D%/histories.c %D%/histories.h
 src_meta_libmeta_a_SOURCES += %D%/spares/spares.c %D%/spares/spares.h

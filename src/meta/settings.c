@@ -1,4 +1,6 @@
 /* settings.c - effective settings: topic, broker, cluster default, configuration or file, default (ConfigHelper). */
+#include "meta/settings.h"
+
 #include "base/text.h"
 #include "meta/file_retention.h"
 #include "meta/kafka_rule.h"
@@ -115,11 +117,35 @@ static struct longer_retention find_longer_retention(const struct meta *m, const
 	return (struct longer_retention){ .exists = false };
 }
 
-static bool resolve_value(const struct meta *m, const struct conf *c, int32_t node, struct str topic, int32_t rf,
+/* Read it only through the two functions below. They note whether another topic could get another value. */
+struct topic_facts {
+	struct str name;
+	int32_t replicas;
+	const struct conf_def *wanted;
+	bool is_used;
+};
+
+static int32_t read_replicas(struct topic_facts *topic)
+{
+	topic->is_used = true;
+	return topic->replicas;
+}
+
+static int read_chain(const struct meta *m, const struct conf *c, int32_t node, struct topic_facts *topic,
+		      const struct conf_def *d, struct meta_value *v)
+{
+	int n = meta_topic_chain(m, c, node, topic->name, d, v);
+
+	if (d != topic->wanted || (n > 0 && v[0].source == META_TOPIC))
+		topic->is_used = true;
+	return n;
+}
+
+static bool resolve_value(const struct meta *m, const struct conf *c, int32_t node, struct topic_facts *topic,
 			  const struct conf_def *d, char *ret, enum meta_source *ret_source)
 {
 	struct meta_value v[META_CHAIN_MAX];
-	int n = meta_topic_chain(m, c, node, topic, d, v);
+	int n = read_chain(m, c, node, topic, d, v);
 	struct text t = text_open(ret, META_VALUE_MAX);
 	const char *value = n > 0 ? v[0].value : d->def;
 	int64_t num;
@@ -133,7 +159,7 @@ static bool resolve_value(const struct meta *m, const struct conf *c, int32_t no
 		text_i64(&t, longer.value);
 		return true;
 	}
-	if (*ret_source == META_DEFAULT && rf >= 3 && strcmp(d->name, "min.insync.replicas") == 0)
+	if (*ret_source == META_DEFAULT && strcmp(d->name, "min.insync.replicas") == 0 && read_replicas(topic) >= 3)
 		value = "2";
 	if (n > 0 && v[0].factor != 1 && conf_parse_int(str_of(value), &num) &&
 	    num <= INT64_MAX / v[0].factor) {
@@ -145,7 +171,7 @@ static bool resolve_value(const struct meta *m, const struct conf *c, int32_t no
 }
 
 /* value has the default of the release that the broker presents, and gets that of the topic. */
-static void limit_future_default(const struct meta *m, const struct conf *c, int32_t node, struct str topic,
+static void limit_future_default(const struct meta *m, const struct conf *c, int32_t node, struct topic_facts *topic,
 				 const struct conf_def *d, char *value)
 {
 	int64_t presented_ms, newest_ms, retention_ms;
@@ -156,7 +182,7 @@ static void limit_future_default(const struct meta *m, const struct conf *c, int
 		return;
 	if (!conf_parse_int(str_of(value), &presented_ms) || !conf_parse_int(str_of(d->def), &newest_ms))
 		return;
-	if (!resolve_value(m, c, node, topic, 1, conf_topic_def(STR("retention.ms")), retention, &source))
+	if (!resolve_value(m, c, node, topic, conf_topic_def(STR("retention.ms")), retention, &source))
 		return;
 	if (!conf_parse_int(str_of(retention), &retention_ms))
 		return;
@@ -165,13 +191,24 @@ static void limit_future_default(const struct meta *m, const struct conf *c, int
 	text_i64(&t, kafka_rule_limit_future_ms(presented_ms, newest_ms, retention_ms));
 }
 
-/* A default that depends on the topic must also be listed in has_common_default() of admin/config.c. */
+struct meta_resolution meta_resolve_topic_value(const struct meta *m, const struct conf *c, int32_t node,
+						struct str topic, int32_t rf, const struct conf_def *d, char *ret)
+{
+	struct topic_facts facts = { .name = topic, .replicas = rf, .wanted = d };
+	struct meta_resolution result;
+
+	result.has_value = resolve_value(m, c, node, &facts, d, ret, &result.source);
+	if (result.has_value && result.source == META_DEFAULT && strcmp(d->name, "message.timestamp.after.max.ms") == 0)
+		limit_future_default(m, c, node, &facts, d, ret);
+	result.is_common_default = !facts.is_used;
+	return result;
+}
+
 bool meta_topic_value(const struct meta *m, const struct conf *c, int32_t node, struct str topic, int32_t rf,
 		      const struct conf_def *d, char *ret, enum meta_source *ret_source)
 {
-	if (!resolve_value(m, c, node, topic, rf, d, ret, ret_source))
-		return false;
-	if (*ret_source == META_DEFAULT && strcmp(d->name, "message.timestamp.after.max.ms") == 0)
-		limit_future_default(m, c, node, topic, d, ret);
-	return true;
+	struct meta_resolution result = meta_resolve_topic_value(m, c, node, topic, rf, d, ret);
+
+	*ret_source = result.source;
+	return result.has_value;
 }

@@ -8,6 +8,7 @@
 #include "meta/admin/upgrade.h"
 #include "meta/effect.h"
 #include "meta/kafka_rule.h"
+#include "meta/settings.h"
 #include "meta/subscription.h"
 #include "wire/kafka_error.h"
 
@@ -89,15 +90,12 @@ static int told(const struct conf_def *d, struct meta_value *v, int n)
 	return k;
 }
 
-/* Whether it is the same for all topics that do not set it. meta_topic_value() adapts two defaults to the topic. */
-static bool has_common_default(const struct meta_conf *own, const struct conf_def *d)
+static bool has_own_value(const struct meta_conf *own, const struct conf_def *d)
 {
 	for (uint32_t i = 0; own && i < own->kv_n; i++)
 		if (strcmp(own->kv[i * 2], d->name) == 0)
-			return false;
-	if (strcmp(d->name, "min.insync.replicas") == 0)
-		return false;
-	return strcmp(d->name, "message.timestamp.after.max.ms") != 0;
+			return true;
+	return false;
 }
 
 /* Resolving a default is most of the work, so `defaults` keeps each one for the next topic. NULL: not resolved yet. */
@@ -109,7 +107,6 @@ static void describe_topic(struct control *x, const struct describe_configs_requ
 	const struct meta_conf *own = t ? meta_conf(x->m, "topics", r->resource_name) : NULL;
 	struct meta_value v[META_CHAIN_MAX];
 	char room[META_VALUE_MAX];
-	enum meta_source src;
 
 	if (!t) {
 		a->error_code = control_check_name(x, r->resource_name, &a->error_message);
@@ -123,21 +120,20 @@ static void describe_topic(struct control *x, const struct describe_configs_requ
 
 		if (!wanted(r, d->name))
 			continue;
-		bool is_common = has_common_default(own, d);
-
-		if (is_common && defaults[i]) {
+		if (defaults[i] && !has_own_value(own, d)) {
 			a->configs[a->configs_n++] = *defaults[i];
 			continue;
 		}
-		if (is_common)
-			defaults[i] = &a->configs[a->configs_n];
 		int n = meta_topic_chain(x->m, x->conf, x->node, r->resource_name, d, v);
 		n = told(d, v, n);
-		bool set = meta_topic_value(x->m, x->conf, x->node, r->resource_name, t->parts[0].replicas.n, d,
-					    room, &src);
-		const char *value = src == META_TOPIC ? v[0].value : room;	/* a list may be longer than room */
+		struct meta_resolution resolved = meta_resolve_topic_value(x->m, x->conf, x->node, r->resource_name,
+									   t->parts[0].replicas.n, d, room);
+		/* A list may be longer than room. */
+		const char *value = resolved.source == META_TOPIC ? v[0].value : room;
 
-		show(x, q, d, v, n, set ? value : NULL, &a->configs[a->configs_n++]);
+		if (resolved.is_common_default)
+			defaults[i] = &a->configs[a->configs_n];
+		show(x, q, d, v, n, resolved.has_value ? value : NULL, &a->configs[a->configs_n++]);
 	}
 }
 
