@@ -5,6 +5,9 @@
 
 #include "base/be.h"
 #include "base/mem.h"
+#include "base/minmax.h"
+
+#define FIRST_CAPACITY ((size_t)256)
 
 void buf_init(struct buf *b, size_t max)
 {
@@ -18,10 +21,10 @@ uint8_t *buf_room(struct buf *b, size_t n)
 		return NULL;
 	}
 	if (b->cap - b->len < n) {
-		size_t cap = b->cap ? b->cap : 256;
+		size_t needed = b->len + n;
+		/* A power of two would take 1 MiB for a response of 600 kB, and malloc maps that anew each time. */
+		size_t cap = max(b->cap > 0 ? 2 * b->cap : FIRST_CAPACITY, needed + needed / 8);
 
-		while (cap - b->len < n)
-			cap *= 2;
 		b->p = mem_resize(b->p, cap);
 		b->cap = cap;
 	}

@@ -219,5 +219,5 @@ void frames_init(struct frames *f, struct loop *loop, void (*on_gone)(void *ctx)
 	f->trim.user = f->step.user = f;
 	mallopt(M_MMAP_THRESHOLD, MAPPED);
 	/* WHY: with the default of 128 KiB, the heap shrinks and grows again between two requests. */
-	mallopt(M_TRIM_THRESHOLD, MAPPED);
+	mallopt(M_TRIM_THRESHOLD, 2 * MAPPED);	/* a response and what it was made from */
 }
