@@ -407,10 +407,10 @@ void shard_describe(struct shard *s, struct str group, struct arena *a, struct d
 		ret->error = GE_GROUP_NOT_FOUND;
 		return;
 	}
-	struct describe_member *v = arena_array(a, (size_t)g->members.n + 1, sizeof *v);
+	struct describe_member *v = g->members.n > 0 ? arena_array(a, g->members.n, sizeof *v) : NULL;
 	bool full = g->state == GROUP_STABLE;
 
-	if (!v) {
+	if (g->members.n > 0 && !v) {
 		ret->error = GE_UNKNOWN;
 		return;
 	}
@@ -419,7 +419,7 @@ void shard_describe(struct shard *s, struct str group, struct arena *a, struct d
 		ret->protocol_type = g->protocol_type;
 	if (full && g->protocol.len >= 0)
 		ret->protocol = g->protocol;
-	for (struct gmember *m = g->first; m; m = m->next) {
+	for (struct gmember *m = g->first; v && m; m = m->next) {
 		struct bytes none = { (const uint8_t *)"", 0 };
 
 		v[ret->n++] = (struct describe_member){

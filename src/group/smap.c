@@ -7,6 +7,10 @@
 #include "base/mem.h"
 #include "base/sip.h"
 
+#define PREFETCH_SLOTS 8
+#define PREFETCH_BYTES 256
+#define CACHE_LINE_BYTES 64
+
 static uint64_t hash_text(uint64_t seed, struct str key)
 {
 	struct sip s = sip_begin(&(struct sip_key){ seed, ~seed });
@@ -85,11 +89,20 @@ static uint32_t smap_place(const struct smap *m, const struct smap_node *n)
 	return (uint32_t)(n->hash & (m->slots - 1));
 }
 
+/* A walk over a large map mostly waits for memory. Nodes come first in their owners, whose next fields are read too. */
+static void prefetch_node(const struct smap_node *n)
+{
+	for (size_t at = 0; n && at < PREFETCH_BYTES; at += CACHE_LINE_BYTES)
+		__builtin_prefetch((const void *)((uintptr_t)n + at));
+}
+
 static struct smap_node *smap_from(const struct smap *m, uint32_t place)
 {
-	for (uint32_t i = place; i < m->slots; i++)
+	for (uint32_t i = place; i < m->slots; i++) {
+		prefetch_node(m->slot[(i + PREFETCH_SLOTS) & (m->slots - 1)]);
 		if (m->slot[i])
 			return m->slot[i];
+	}
 	return NULL;
 }
 

@@ -6,6 +6,7 @@
  */
 #include <string.h>
 
+#include "base/array.h"
 #include "base/assert.h"
 #include "broker/coordinator/api_group.h"
 #include "broker/coordinator/api_txn.h"
@@ -320,7 +321,7 @@ static void describe_one(struct greq *q, struct str id, bool operations,
 	g->protocol_data = d.protocol;
 	if (operations && sh && g->error_code == KAFKA_NONE)
 		g->authorized_operations = GROUP_OPERATIONS;
-	g->members = api_room(q, d.n, sizeof *g->members);
+	g->members = d.n > 0 ? api_room(q, d.n, sizeof *g->members) : NULL;
 	for (int32_t i = 0; g->members && i < d.n; i++) {
 		struct describe_groups_response_described_group_member *m = &g->members[i];
 
@@ -371,11 +372,8 @@ struct filter {				/* a request's list may be long, what is asked of it are a fe
 };
 
 struct listing {
-	struct greq *q;
 	struct filter states, types;
 	struct list_groups_response a;
-	int32_t cap;
-	bool full;
 	bool with_one_off;
 };
 
@@ -416,14 +414,9 @@ static void on_group(void *ctx, const struct group_about *g)
 {
 	struct listing *x = ctx;
 
-	if (x->full || !listed(&x->states, g->state) || !listed(&x->types, g->type))
+	if (!listed(&x->states, g->state) || !listed(&x->types, g->type))
 		return;
-	x->a.groups = api_grown(x->q, x->a.groups, x->a.groups_n, &x->cap, sizeof *x->a.groups);
-	if (!x->a.groups) {
-		x->full = true;
-		x->a.groups_n = 0;
-		return;
-	}
+	__builtin_prefetch(g->id.p);	/* for the encoder */
 	x->a.groups[x->a.groups_n++] = (struct list_groups_response_listed_group){
 		.group_id = g->id, .protocol_type = g->protocol_type, .group_state = str_of(g->state),
 		.group_type = str_of(g->type), .one_off_ended_ms = x->with_one_off ? g->one_off_ended_ms : -1 };
@@ -432,24 +425,28 @@ static void on_group(void *ctx, const struct group_about *g)
 static void list_groups(struct greq *q)
 {
 	const struct list_groups_request *m = q->msg;
-	struct listing x = { .q = q, .states = { .v = m->states_filter, .n = m->states_filter_n },
+	struct listing x = { .states = { .v = m->states_filter, .n = m->states_filter_n },
 			     .types = { .v = m->types_filter, .n = m->types_filter_n } };
+	struct gshard *shards = q->p->groups.shards, *end = array_end(shards, q->p->groups.partitions);
+	int32_t groups = 0;
 
 	/* Only the health rounds notice a long or failed first run. Without them, an application may seem one-off. */
 	x.with_one_off = m->with_one_off && group_health_watch(q->p)->window_ms > 0;
 	wire_init(&wire_list_groups_response, &x.a);
-	for (int32_t i = 0; i < q->p->groups.partitions; i++) {
-		struct gshard *sh = &q->p->groups.shards[i];
-
+	for (struct gshard *sh = shards; sh < end; sh++) {
 		if (sh->state == G_LOADING)	/* the list would be incomplete */
 			x.a.error_code = KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
+		if (sh->state == G_READY)
+			groups += (int32_t)shard_groups(sh->s);
+	}
+	if (x.a.error_code == KAFKA_NONE)
+		x.a.groups = api_room(q, groups, sizeof *x.a.groups);
+	for (struct gshard *sh = shards; x.a.groups && sh < end; sh++) {
 		if (sh->state != G_READY)
 			continue;
 		groups_barrier(q, sh);
 		shard_each(sh->s, on_group, &x);
 	}
-	if (x.a.error_code)
-		x.a.groups_n = 0;
 	api_answer(q, &x.a);
 }
 

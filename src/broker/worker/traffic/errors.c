@@ -13,7 +13,7 @@
 #define ERRORS_OF_RESPONSE 8		/* one with thousands must not hold up the loop */
 #define SCRATCH_CHUNK 4096
 #define SCRATCH_MAX ((size_t)4 << 20)
-#define METADATA_BYTES_MAX (256 << 10)	/* a larger one lists all topics, and has no error of the client's */
+#define LISTING_BYTES_MAX (256 << 10)	/* a larger one lists everything, and has no error of the client's */
 
 /* ---- which errors count ---- */
 
@@ -150,7 +150,9 @@ static bool is_worth_decoding(const struct req *q, const struct reply *reply)
 {
 	if (q->errors.are_none || q->api->key == KAFKA_FETCH || !wire_has(q->api->response, q->version))
 		return false;
-	return q->api->key != KAFKA_METADATA || reply->buf.len <= METADATA_BYTES_MAX;
+	bool is_listing = q->api->key == KAFKA_METADATA || q->api->key == KAFKA_LIST_GROUPS;
+
+	return !is_listing || reply->buf.len <= LISTING_BYTES_MAX;
 }
 
 void errors_note_response(struct req *q, const struct reply *reply)
