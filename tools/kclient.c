@@ -15,6 +15,7 @@
 #include "suggest.h"
 #include "tools/control/access_requests.h"
 #include "tools/destination.h"
+#include "tools/kclient_async.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
@@ -44,6 +45,10 @@ struct kc {
 	int64_t throttled_until_ms;	/* kc_throttle() */
 	bool away_told, throttle_told;
 	bool wrong_broker_told;
+
+	/* From kc_start_parallel() until kc_await_parallel(). */
+	struct parallel_state *parallel;
+	uint32_t outstanding;
 
 	/* The last call. */
 	bool is_done;
@@ -168,6 +173,7 @@ int kc_route(struct kc *k, struct kafka_route *route, enum kc_retry retry, int16
 		.at_most_once = retry == KC_RETRY_LOOKUP, .on_done = on_done, .on_retry = on_retry, .ctx = k,
 	};
 
+	kc_await_parallel(k);
 	wait_out_throttle(k);
 	run_loop(k, 0);		/* notices the connections that brokers have closed since the last call */
 	k->is_done = false;
@@ -279,7 +285,6 @@ struct parallel_state {
 	struct kc *k;
 	const struct kc_parallel_call *call;
 	struct kafka_route route;
-	uint32_t *outstanding;
 	bool is_reached;
 };
 
@@ -289,7 +294,7 @@ static void on_parallel_done(void *ctx, const struct kafka_result *result)
 
 	if (result->response)
 		state->call->on_response(state->call->ctx, result->response);
-	if (--*state->outstanding == 0)
+	if (--state->k->outstanding == 0)
 		stop_loop(state->k);
 }
 
@@ -309,29 +314,52 @@ static void reach_brokers(struct kc *k, struct parallel_state *states, uint32_t 
 	}
 }
 
-void kc_call_parallel(struct kc *k, int16_t key, int version_max, const struct kc_parallel_call *calls, uint32_t n)
+void kc_start_parallel(struct kc *k, int16_t key, int version_max, const struct kc_parallel_call *calls, uint32_t n)
 {
 	struct parallel_state *states = mem_alloc((n + 1) * sizeof *states);
-	uint32_t timeout_ms = (uint32_t)k->timeout_ms + k->work_ms, outstanding = 0;
+	uint32_t timeout_ms = (uint32_t)k->timeout_ms + k->work_ms;
 
+	kc_await_parallel(k);
 	for (uint32_t i = 0; i < n; i++)
-		states[i] = (struct parallel_state){ .k = k, .call = &calls[i], .outstanding = &outstanding };
+		states[i] = (struct parallel_state){ .k = k, .call = &calls[i] };
 	reach_brokers(k, states, n);
 	for (uint32_t i = 0; i < n; i++) {
 		if (!states[i].is_reached)
 			continue;
-		outstanding++;
+		k->outstanding++;
 		kafka_cluster_call(k->cluster, &(struct kafka_call){
 			.route = &states[i].route,
 			.request = { key, (int16_t)version_max, calls[i].request, .timeout_ms = timeout_ms },
 			.on_done = on_parallel_done, .ctx = &states[i] });
 	}
+	k->parallel = states;
+	kc_poll_parallel(k);
+}
+
+void kc_poll_parallel(struct kc *k)
+{
+	if (k->outstanding > 0)
+		run_loop(k, 0);
+}
+
+void kc_await_parallel(struct kc *k)
+{
 	/* A broker that turns out to be another one after all drops the other calls to it without a word. */
-	for (int64_t end_ms = now_ms() + timeout_ms + TELL_MS; outstanding > 0 && !is_ended(k) && now_ms() < end_ms;)
+	int64_t end_ms = now_ms() + k->timeout_ms + k->work_ms + TELL_MS;
+
+	while (k->outstanding > 0 && !is_ended(k) && now_ms() < end_ms)
 		run_loop(k, SIGNAL_CHECK_US);
-	if (outstanding > 0)
+	if (k->outstanding > 0)
 		kafka_cluster_cancel(k->cluster);
-	mem_free(states);
+	k->outstanding = 0;
+	mem_free(k->parallel);
+	k->parallel = NULL;
+}
+
+void kc_call_parallel(struct kc *k, int16_t key, int version_max, const struct kc_parallel_call *calls, uint32_t n)
+{
+	kc_start_parallel(k, key, version_max, calls, n);
+	kc_await_parallel(k);
 }
 
 bool kc_again(struct kc *k, int err, int16_t code)

@@ -1,6 +1,7 @@
 bin_PROGRAMS += moldau
 moldau_SOURCES = %D%/main.c %D%/cli.c %D%/cli.h %D%/command.c %D%/command.h %D%/help.c %D%/help.h \
 	%D%/suggest.c %D%/suggest.h %D%/kclient.c %D%/kclient.h %D%/route.c %D%/route.h %D%/admin/topics.c \
+	%D%/kclient_async.h \
 	%D%/dev/dev.c %D%/dev/dev_launcher.c %D%/dev/dev_launcher.h %D%/dev/dev_probe.c %D%/dev/dev_probe.h \
 	%D%/log/log_repair.c %D%/log/log_repair.h \
 	%D%/admin/transactions.c %D%/admin/transactions.h %D%/admin/transactions_producers.c \

@@ -358,6 +358,7 @@ static int send_input(struct producer *p)
 		if (n > 0) {
 			len += (size_t)n;
 			p->due_ms = p->due_ms ? p->due_ms : now_ms() + LINGER_MS;
+			sender_poll(&p->sender);
 			st = take_lines(p, in, &len, (size_t)n);
 		} else if (n < 0 && errno != EINTR && errno != EAGAIN) {
 			why = errno;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/vector.h"
+#include "tools/kclient_async.h"
 #include "tools/route.h"
 #include "wire/codec.h"
 #include "wire/kafka_api.h"
@@ -22,9 +23,13 @@ struct queued_batch {
 	bool is_delivered;
 };
 
-struct send_queue {
+struct batch_list {
 	struct queued_batch v[QUEUE_BATCHES];
 	int32_t n;
+};
+
+struct send_queue {
+	struct batch_list sent, waiting;	/* in the round that is under way, and for the next one */
 	int32_t sequence;		/* of the next record */
 	bool is_known;			/* the leader has a batch of this producer */
 };
@@ -41,6 +46,7 @@ struct round_request {
 struct round {
 	struct round_request *requests;
 	uint32_t n, capacity;
+	struct kc_parallel_call *calls;
 };
 
 /* ---- one batch ---- */
@@ -117,7 +123,7 @@ static int32_t count_sendable(const struct sender *s, const struct send_queue *q
 	/* With acks=0 nothing is waited for. With acks=all and no id, nothing may be sent twice. */
 	if (s->acks == 0 || (s->acks == -1 && s->id < 0))
 		return 0;
-	return s->id >= 0 && queue->is_known ? queue->n : queue->n > 0;
+	return s->id >= 0 && queue->is_known ? queue->sent.n : queue->sent.n > 0;
 }
 
 static struct round_request *find_request(struct sender *s, struct round *round, int32_t leader, int32_t place)
@@ -140,7 +146,7 @@ static void plan_round(struct sender *s, struct round *round)
 			if (leader == KC_ANY)
 				continue;
 			struct round_request *r = find_request(s, round, leader, place);
-			struct bytes data = s->queues[part].v[place].data;
+			struct bytes data = s->queues[part].sent.v[place].data;
 
 			vector_push(r->topic.partition_data, r->topic.partition_data_n, r->capacity,
 				    (struct produce_request_partition_produce_data){ .index = part, .records = data });
@@ -158,41 +164,49 @@ static void on_round_response(void *ctx, const void *message)
 			&response->responses[0].partition_responses[i];
 
 		if (a->error_code == KAFKA_NONE && a->index >= 0 && a->index < r->s->parts)
-			r->s->queues[a->index].v[r->place].is_delivered = true;
+			r->s->queues[a->index].sent.v[r->place].is_delivered = true;
 	}
 }
 
-static void send_round(struct sender *s)
+static void start_round(struct sender *s)
 {
-	struct round round = { 0 };
+	struct round *round = mem_alloc(sizeof *round);
 
-	plan_round(s, &round);
-	struct kc_parallel_call *calls = mem_alloc((round.n + 1) * sizeof *calls);
-
-	for (uint32_t i = 0; i < round.n; i++) {
-		struct round_request *r = &round.requests[i];
+	for (struct send_queue *queue = s->queues; queue < s->queues + s->parts; queue++) {
+		queue->sent = queue->waiting;
+		queue->waiting.n = 0;
+	}
+	s->queued_bytes = 0;
+	plan_round(s, round);
+	round->calls = mem_alloc((round->n + 1) * sizeof *round->calls);
+	for (uint32_t i = 0; i < round->n; i++) {
+		struct round_request *r = &round->requests[i];
 
 		r->topic.name = str_of(s->topic);
 		r->message = (struct produce_request){ .transactional_id = STR_NULL, .acks = s->acks,
 						       .timeout_ms = kc_patience_ms(s->k), .topic_data = &r->topic,
 						       .topic_data_n = 1 };
-		calls[i] = (struct kc_parallel_call){ r->leader, &r->message, on_round_response, r };
+		round->calls[i] = (struct kc_parallel_call){ r->leader, &r->message, on_round_response, r };
 	}
-	kc_call_parallel(s->k, KAFKA_PRODUCE, PRODUCE_VERSION, calls, round.n);
-	mem_free(calls);
-	while (round.n > 0)
-		mem_free(round.requests[--round.n].topic.partition_data);
-	mem_free(round.requests);
+	s->round = round;
+	kc_start_parallel(s->k, KAFKA_PRODUCE, PRODUCE_VERSION, round->calls, round->n);
+}
+
+static void free_round(struct round *round)
+{
+	while (round->n > 0)
+		mem_free(round->requests[--round->n].topic.partition_data);
+	mem_free(round->requests);
+	mem_free(round->calls);
+	mem_free(round);
 }
 
 /* ---- the queues ---- */
 
 /* After a failure, `status`, it only counts what the round has delivered. */
-static int empty_queue(struct sender *s, int32_t part, int status)
+static int empty_list(struct sender *s, int32_t part, struct batch_list *list, int status)
 {
-	struct send_queue *queue = &s->queues[part];
-
-	for (struct queued_batch *batch = queue->v; batch < queue->v + queue->n; batch++) {
+	for (struct queued_batch *batch = list->v; batch < list->v + list->n; batch++) {
 		if (!batch->is_delivered && status == CLI_OK) {
 			status = send_batch(s, part, batch);
 			batch->is_delivered = status == CLI_OK;
@@ -201,25 +215,43 @@ static int empty_queue(struct sender *s, int32_t part, int status)
 		if (batch->is_delivered) {
 			s->sent += (uint64_t)batch->records;
 			s->batches++;
-			queue->is_known = true;
+			s->queues[part].is_known = true;
 		}
 		mem_free((void *)(uintptr_t)batch->data.p);
 	}
-	queue->n = 0;
+	list->n = 0;
 	return status;
+}
+
+static int finish_round(struct sender *s, int status)
+{
+	if (!s->round)
+		return status;
+	kc_await_parallel(s->k);
+	free_round(s->round);
+	s->round = NULL;
+	for (int32_t part = 0; part < s->parts; part++)
+		status = empty_list(s, part, &s->queues[part].sent, status);
+	return status;
+}
+
+static int start_next_round(struct sender *s)
+{
+	int status = finish_round(s, CLI_OK);
+
+	if (status == CLI_OK && s->queued_bytes > 0)
+		start_round(s);
+	return status;
+}
+
+void sender_poll(struct sender *s)
+{
+	kc_poll_parallel(s->k);
 }
 
 int sender_flush(struct sender *s)
 {
-	int status = CLI_OK;
-
-	if (s->queued_bytes == 0)
-		return CLI_OK;
-	send_round(s);
-	for (int32_t part = 0; part < s->parts; part++)
-		status = empty_queue(s, part, status);
-	s->queued_bytes = 0;
-	return status;
+	return finish_round(s, start_next_round(s));
 }
 
 int sender_add(struct sender *s, int32_t part, struct batch_builder *builder, struct line_range lines)
@@ -241,14 +273,14 @@ int sender_add(struct sender *s, int32_t part, struct batch_builder *builder, st
 	if (err != OK)
 		return kc_fail(s->k, "cannot build a batch", err);
 	data = (const uint8_t *)mem_strdup((const char *)data, len);
-	queue->v[queue->n++] = (struct queued_batch){
+	queue->waiting.v[queue->waiting.n++] = (struct queued_batch){
 		.data = { data, (int32_t)len },
 		.records = records,
 		.lines = lines,
 	};
 	queue->sequence = (int32_t)(((uint32_t)queue->sequence + (uint32_t)records) & INT32_MAX);
 	s->queued_bytes += len;
-	return queue->n == QUEUE_BATCHES || s->queued_bytes >= ROUND_BYTES ? sender_flush(s) : CLI_OK;
+	return queue->waiting.n == QUEUE_BATCHES || s->queued_bytes >= ROUND_BYTES ? start_next_round(s) : CLI_OK;
 }
 
 /* A number for this producer: what is sent again is then not there twice (KIP-98). A broker that was just started has
@@ -287,8 +319,9 @@ int sender_open(struct sender *s, int32_t parts)
 
 void sender_close(struct sender *s)
 {
+	(void)finish_round(s, CLI_FAILED);
 	for (int32_t part = 0; part < s->parts; part++)
-		(void)empty_queue(s, part, CLI_FAILED);
+		(void)empty_list(s, part, &s->queues[part].waiting, CLI_FAILED);
 	mem_free(s->queues);
 	codec_free(s->port);
 }

@@ -3,7 +3,8 @@
  *
  * One request for each batch would wait for one sync each. So batches are queued, and go out in a round: each leader
  * gets the batches of all its partitions in one request, and several such requests at once. A round repeats nothing.
- * What it has not delivered is then sent batch by batch, in order and with retries.
+ * What it has not delivered is then sent batch by batch, in order and with retries. The next round is queued while
+ * the brokers work on this one, but does not start before this one is delivered whole.
  */
 #ifndef TOOLS_RECORDS_SENDER_H
 #define TOOLS_RECORDS_SENDER_H
@@ -33,14 +34,18 @@ struct sender {
 	int16_t epoch;
 	time_t refreshed;		/* when the leaders were looked up */
 	struct send_queue *queues;	/* by partition */
+	struct round *round;		/* that is under way; NULL: none */
 	int32_t parts;
 	size_t queued_bytes;
 };
 
 /* These return the exit status, and have printed any error. sender_close() must follow in any case. */
 int sender_open(struct sender *s, int32_t parts);
-/* Empties the builder into the partition's queue, and sends a round if there is no more room. */
+/* Empties the builder into the partition's queue, and starts a round if there is no more room. */
 int sender_add(struct sender *s, int32_t part, struct batch_builder *builder, struct line_range lines);
+/* Keeps a round moving. Call it between two pieces of input. */
+void sender_poll(struct sender *s);
+/* Returns when all that was added is delivered. */
 int sender_flush(struct sender *s);
 void sender_close(struct sender *s);
 

@@ -34,6 +34,16 @@ def test_each_key_keeps_its_order_while_leaders_are_killed(replicated):
     assert by_key == {f"k{key}": list(range(key, 3 * count, 20)) for key in range(20)}
 
 
+def test_the_round_that_was_queued_behind_a_refused_batch_is_not_sent(replicated):
+    cluster = replicated(brokers=1)
+    cluster.create_topic("t", configs={"max.message.bytes": "1000"})
+    lines = "".join(f"{'x' * 2000 if n == 12 else n}\n" for n in range(100))
+    result = cluster.moldau("produce", "t", "--batch", "1", stdin=lines, check=False)
+    assert result.returncode == 1 and "line 13 was refused" in result.stderr, result.stderr
+    assert "sent 12 records" in result.stderr, result.stderr
+    assert [record["value"] for record in read(cluster, "t")] == [str(n) for n in range(12)]
+
+
 def test_lines_that_are_encoded_together_stay_in_step_up_to_a_wrong_one(replicated, tmp_path):
     cluster, count = replicated(brokers=1), 30_000
     cluster.create_topic("t")
