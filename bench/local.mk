@@ -13,3 +13,4 @@ dist_noinst_SCRIPTS += %D%/hostile %D%/volume %D%/background %D%/compaction
 dist_noinst_SCRIPTS += %D%/registry %D%/sweep
 EXTRA_DIST += %D%/registry_requests.py %D%/sweep_avro.py %D%/sweep_commands.py %D%/sweep_floors.py %D%/sweep_http.py
 EXTRA_DIST += %D%/sweep_measure.py %D%/sweep_protocol.py %D%/sweep_report.py %D%/regress_features.py
+EXTRA_DIST += %D%/sweep_replicas.py %D%/load_client.py %D%/probe.py

@@ -23,6 +23,8 @@ from confluent_kafka import Consumer, KafkaError, TopicPartition
 from kafka.record.default_records import DefaultRecordBatchBuilder
 from harness.kafka_schema import Connection
 from kafka_tools import Figures, KafkaTools
+from load_client import build_load_client
+from probe import run_bare_loop
 from harness.replicated import ReplicatedCluster
 from harness.secured import Authority
 from systems import Moldau, System, progress
@@ -93,8 +95,7 @@ class Rows:
         # Java's optimizing compiler takes a third of two cores for longer than a pass, and would decide the p99.
         self.tools.java.insert(1, "-XX:TieredStopAtLevel=1")
         self.programs = os.path.join(own_build, "bench")
-        subprocess.run(["cc", "-O2", "-o", f"{self.programs}/versus-kafka-load", f"{HERE}/versus-kafka-client/load.c",
-                        "-lrdkafka", "-pthread"], check=True)
+        build_load_client(self.programs)
         subprocess.run(["javac", "-nowarn", "-cp", self.tools.class_path, "-d", self.programs,
                         f"{HERE}/TransactionLoad.java"], check=True)
 
@@ -119,9 +120,13 @@ class Rows:
             return self.tools.end_to_end(system.bootstrap, TOPIC, 2500)
 
     def steady(self, build: str) -> Figures:
-        with self.cluster(build, 100) as system:
+        """The bare loop's figures leave out the first 6 s, in which the producer is still warming up."""
+        with self.cluster(build, 100) as system, run_bare_loop(system.dir) as bare:
+            end_of_warm_up = threading.Timer(6, bare.take_ms)
+            end_of_warm_up.start()
             figures = self.tools.produce(system.bootstrap, TOPIC, 10_000, 60_000, 40_000)
-        return {key: figures[key] for key in ("p99_ms", "p999_ms")}
+            end_of_warm_up.join()
+            return {key: figures[key] for key in ("p99_ms", "p999_ms")} | bare.take_bare_figures()
 
     def keyed(self, build: str) -> Figures:
         with self.cluster(build, 200) as system:

@@ -7,6 +7,7 @@ import collections
 import contextlib
 import dataclasses
 import functools
+import itertools
 import json
 import random
 import resource
@@ -17,13 +18,14 @@ import subprocess
 import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
-from typing import Any, ClassVar, NamedTuple
+from typing import Any, ClassVar, NamedTuple, cast
 
 from harness.cluster import free_port, wait_for
 from harness.kafka_schema import ALL_APIS, Codec, Connection
 from harness.secured import AUTHORIZER, Authority
 from harness.txnwire import RETRIABLE, first_error
-from systems import Kafka, Moldau, System, cpu_seconds
+from load_client import build_sync_delay
+from systems import Kafka, Moldau, System, cpu_seconds, progress
 
 PASS_S, PASSES, MEASURE_S = 0.2, 3, 1.5
 SLOW_PASS_S = 3
@@ -43,6 +45,11 @@ class Cost(NamedTuple):
     is_steady: bool = True
 
 
+class Servers(NamedTuple):
+    brokers: int = 1
+    sync_delay_ms: float = 0
+
+
 @dataclasses.dataclass
 class Work:
     step: Step
@@ -50,6 +57,7 @@ class Work:
     clock: Clock | None = None      # whose CPU time counts; by default the server's
     peer: Step | None = None        # another program that does the same against this server
     floor: Step | None = None       # the bare system calls or codec, in the calling thread
+    is_self_timed: bool = False     # the step runs once, and returns its Cost
 
 
 @dataclasses.dataclass(frozen=True)
@@ -61,12 +69,17 @@ class Row:
     floor: str
     is_command: bool                # it is judged by elapsed time too
     prepare: Callable[[Any], Work]
+    is_wait: bool = False           # so is this one, although its CPU time is the servers'
+
+    @property
+    def counts_elapsed(self) -> bool:
+        return self.is_command or self.is_wait
 
 
-def row(text: str, unit: str, peer: str = "", floor: str = "",
-        is_command: bool = False) -> Callable[[Callable[[Any], Work]], Row]:
+def row(text: str, unit: str, peer: str = "", floor: str = "", is_command: bool = False,
+        is_wait: bool = False) -> Callable[[Callable[[Any], Work]], Row]:
     """Makes a method of a scene a row."""
-    return lambda method: Row(method.__name__.replace("_", "-"), text, unit, peer, floor, is_command, method)
+    return lambda method: Row(method.__name__.replace("_", "-"), text, unit, peer, floor, is_command, method, is_wait)
 
 
 @contextlib.contextmanager
@@ -108,6 +121,9 @@ def measure(step: Step, units: float, clock: Clock) -> Cost:
 # ---- servers ----
 
 def shared_settings(system: System, authority: Authority, tls_port: int) -> dict[str, str]:
+    """One broker also has TLS and ACLs. Three have their defaults."""
+    if len(system.brokers) > 1:
+        return {}
     return {"authorizer.class.name": AUTHORIZER, "super.users": "User:ANONYMOUS", "ssl.keystore.type": "PEM",
             "ssl.keystore.location": authority.issue("broker", "/CN=broker"),
             "ssl.cipher.suites": "TLS_AES_256_GCM_SHA384",
@@ -115,8 +131,9 @@ def shared_settings(system: System, authority: Authority, tls_port: int) -> dict
 
 
 class SweepMoldau(Moldau):
-    def __init__(self, parent: str | None, build: str) -> None:
-        super().__init__(parent, build, 1)
+    def __init__(self, parent: str | None, build: str, servers: Servers) -> None:
+        super().__init__(parent, build, servers.brokers)
+        self.variables = build_sync_delay(self.dir, servers.sync_delay_ms) if servers.sync_delay_ms else {}
         self.build, self.authority, self.tls_port = build, Authority(self.dir), free_port()
         self.settings |= shared_settings(self, self.authority, self.tls_port)
 
@@ -130,32 +147,35 @@ class SweepMoldau(Moldau):
 
 
 class SweepKafka(Kafka):
-    """One JVM serves all scenes. The threads of its JIT compiler do not count."""
+    """Its JVMs serve consecutive scenes with the same Servers. The threads of their JIT compilers do not count."""
 
-    def __init__(self, parent: str | None, class_path: str) -> None:
-        super().__init__(parent, class_path, 1)
+    def __init__(self, parent: str | None, class_path: str, servers: Servers) -> None:
+        super().__init__(parent, class_path, servers.brokers, combined=True)
+        self.servers = servers
+        self.variables = build_sync_delay(self.dir, servers.sync_delay_ms) if servers.sync_delay_ms else {}
         self.java.insert(1, "-XX:-UseDynamicNumberOfCompilerThreads")
         self.authority, self.tls_port = Authority(self.dir), free_port()
 
     def more_settings(self, node: int) -> dict[str, str]:
-        settings = shared_settings(self, self.authority, self.tls_port)
+        settings = shared_settings(self, self.authority, self.tls_port) | {"log.segment.delete.delay.ms": "0"}
+        if len(self.brokers) > 1:
+            return settings
         settings["listeners"] += f",CONTROLLER://127.0.0.1:{self.controller_port}"
         settings["listener.security.protocol.map"] = "PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT"
-        settings["log.segment.delete.delay.ms"] = "0"
         for log in "transaction.state.log", "share.coordinator.state.topic":
             settings |= {f"{log}.replication.factor": "1", f"{log}.min.isr": "1"}
         return settings
 
     @functools.cached_property
     def compiler_threads(self) -> list[Path]:
-        threads = Path(f"/proc/{self.broker_pid(1)}/task").iterdir()
+        threads = [thread for node in self.brokers for thread in Path(f"/proc/{self.broker_pid(node)}/task").iterdir()]
         return [thread for thread in threads if "Compiler" in (thread / "comm").read_text()]
 
     def compiler_cpu_s(self) -> float:
         return sum(int((thread / "schedstat").read_text().split()[0]) for thread in self.compiler_threads) / 1e9
 
     def make_clock(self) -> Clock:
-        return lambda: cpu_seconds([self.broker_pid(1)]) - self.compiler_cpu_s()
+        return lambda: cpu_seconds(list(map(self.broker_pid, self.brokers))) - self.compiler_cpu_s()
 
     def warm_up(self, step: Step, limit_s: float, pass_s: float = PASS_S) -> bool:
         """Repeats the step until the compiler is almost idle and CPU time has stopped falling, three passes in a row.
@@ -253,6 +273,8 @@ class Scene:
     sizes: ClassVar[tuple[int, int]]
     size_text: ClassVar[str]
     peer_size_max: ClassVar[float] = float("inf")
+    servers: ClassVar[Servers] = Servers()
+    limit_s: ClassVar[float] = STEP_LIMIT_S     # for a row; twice as much for prepare()
 
     def __init__(self, system: Any, size: int, peers: dict[str, str]) -> None:
         self.system, self.size, self.peers, self.stack = system, size, peers, contextlib.ExitStack()
@@ -267,9 +289,17 @@ class Scene:
     def prepare(self) -> None:
         pass
 
+    @property
+    def is_kafka(self) -> bool:
+        return isinstance(self.system, Kafka)
+
+    def connect(self) -> Connection:
+        """To broker 1."""
+        return Connection(self.system.bootstrap.split(",")[0], timeout=self.limit_s)
+
     @functools.cached_property
     def connection(self) -> Connection:
-        return self.stack.enter_context(Connection(self.system.bootstrap, timeout=STEP_LIMIT_S))
+        return self.stack.enter_context(self.connect())
 
     def disconnect(self) -> None:
         """The next request has a new connection."""
@@ -287,32 +317,47 @@ class Scene:
                             topics=[{"name": name, "partitions": wanted} for name in topics])
 
     def create_topics(self, names: Sequence[str], partitions: int, configs: dict[str, str] | None = None) -> None:
-        """Returns when all partitions have leaders."""
+        """Returns when broker 1 leads all partitions. Each has a replica on every broker."""
         settings = [{"name": name, "value": value} for name, value in (configs or {}).items()]
+        placement: Fields = {"num_partitions": partitions, "replication_factor": 1}
+        if len(self.system.brokers) > 1:
+            placement = {"num_partitions": -1, "replication_factor": -1, "assignments": [
+                {"partition_index": index, "broker_ids": self.system.brokers} for index in range(partitions)]}
         for some in split(names, TOPICS_AT_ONCE):
-            self.request("CreateTopics", 5, timeout_ms=60_000, topics=[
-                {"name": name, "num_partitions": partitions, "replication_factor": 1, "configs": settings}
-                for name in some])()
-            if isinstance(self.system, Kafka):
-                self.stack.callback(self.delete_topics, some)
+            self.request("CreateTopics", 5, timeout_ms=60_000,
+                         topics=[{"name": name, "configs": settings, **placement} for name in some])()
+            self.delete_at_the_end(some)
             self.list_offsets(some, partitions)()
+
+    def delete_at_the_end(self, names: Sequence[str]) -> None:
+        if self.is_kafka:
+            self.stack.callback(self.delete_topics, names)
 
     def delete_topics(self, names: Sequence[str]) -> None:
         """Returns when Kafka has removed the directories, which would otherwise count for the next scene."""
-        with Connection(self.system.bootstrap, timeout=STEP_LIMIT_S) as connection:
+        def has_directories(broker: int) -> bool:
+            paths = Path(self.system.log_dir(broker)).iterdir()
+            return any(path.name.rsplit(".", 1)[0].rsplit("-", 1)[0] in gone for path in paths)
+
+        with self.connect() as connection:
             Request(connection, "DeleteTopics", 5, topic_names=names, timeout_ms=60_000)()
-        directory, gone = Path(self.system.log_dir(1)), set(names)
-        wait_for("Kafka deletes the topics",
-                 lambda: not any(path.name.rsplit(".", 1)[0].rsplit("-", 1)[0] in gone for path in directory.iterdir()))
+        gone = set(names)
+        wait_for("Kafka deletes the topics", lambda: not any(map(has_directories, self.system.brokers)))
 
     def create_topic(self, name: str, partitions: int = 1, configs: dict[str, str] | None = None) -> str:
         name = f"{name}-{time.monotonic_ns()}"
         self.create_topics([name], partitions, configs)
         return name
 
-    def await_coordinator(self, key_type: int = 0) -> None:
+    def await_coordinator(self) -> None:
         """Kafka creates its internal topic at the first request."""
-        self.request("FindCoordinator", 3, key="bench", key_type=key_type)()
+        self.request("FindCoordinator", 3, key="bench")()
+
+    def choose_local_key(self, prefix: str, key_type: int = 0) -> str:
+        """A group id, or with key_type 1 a transactional id, whose coordinator is broker 1."""
+        keys = (f"{prefix}-{number}" for number in itertools.count())
+        return next(key for key in keys
+                    if self.request("FindCoordinator", 3, key=key, key_type=key_type)()["node_id"] == 1)
 
     def compare_commands(self, own: str, peer: str = "", units: float = 1) -> Work:
         """Two lines for the shell. {moldau} is the command, {broker} the address, and {java} starts Kafka's tools."""
@@ -326,15 +371,21 @@ class Scene:
 def open_scene(kind: type[Scene], size: int, server: str | SweepKafka, parent: str | None,
                peers: dict[str, str]) -> Iterator[Scene]:
     """server: Kafka, or the directory of a build of Moldau."""
-    scene = kind(SweepMoldau(parent, server) if isinstance(server, str) else server, size, peers)
+    scene = kind(SweepMoldau(parent, server, kind.servers) if isinstance(server, str) else server, size, peers)
     with scene.stack:
         if isinstance(server, str):
             scene.stack.callback(scene.system.remove)
             scene.start_moldau()
-        scene.prepare()
+        try:
+            scene.prepare()
+        except OSError:
+            progress(scene.system.log_tail())
+            raise
         yield scene
 
 
 def measure_work(scene: Scene, work: Work) -> Cost:
+    if work.is_self_timed:
+        return cast(Cost, work.step())
     is_steady = not isinstance(scene.system, SweepKafka) or scene.system.warm_up(work.step, WARM_UP_S)
     return measure(work.step, work.units, work.clock or scene.system.make_clock())._replace(is_steady=is_steady)

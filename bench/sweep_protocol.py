@@ -3,11 +3,14 @@ import functools
 import itertools
 import random
 from collections.abc import Callable, Sequence
+from pathlib import Path
 from typing import Any
 
 import sweep_floors as floors
 from harness import txnwire
+from harness.cluster import free_port
 from harness.kafka_schema import Connection
+from harness.secured import AUDIENCE, ISSUER, Issuer, bearer
 from harness.sharewire import ACCEPT
 from kafka import codec as codecs
 from kafka.record.default_records import DefaultRecordBatchBuilder
@@ -18,6 +21,7 @@ DECODERS: dict[int, Callable[[bytes], bytes]] = {NONE: bytes, LZ4: codecs.lz4_de
 BATCH_HEADER_BYTES = 61
 FETCH_BYTES, BACKLOG_BATCH_RECORDS = 1 << 20, 80
 TOPIC, GROUP, ANY, LITERAL, READ, ALLOW, SCRAM_SHA_512 = 2, 32, 1, 3, 3, 3, 2
+READ_COMMITTED = 1
 STORE, DECODE = "copy and sync", "codec, copy and sync"
 
 
@@ -37,6 +41,23 @@ def produce(connection: Connection, topic: str, batch: bytes) -> Request:
 def commit(scene: Scene, group: str, topic: str, partitions: int) -> Request:
     offsets = [{"partition_index": index, "committed_offset": 0} for index in range(partitions)]
     return scene.request("OffsetCommit", 8, group_id=group, topics=[{"name": topic, "partitions": offsets}])
+
+
+def make_transaction(scene: Scene, topic: str, partitions: int, is_committed: bool) -> Step:
+    """Each step writes a record to every partition, and ends the transaction."""
+    def step() -> None:
+        nonlocal state
+        producer = state["producer_id"], state["producer_epoch"]
+        batch = txnwire.batch(b"record", producer, 0)
+        data = [{"index": index, "records": batch} for index in range(partitions)]
+        scene.request("Produce", 12, transactional_id=name, acks=-1, timeout_ms=60_000,
+                      topic_data=[{"name": topic, "partition_data": data}])()
+        state = scene.request("EndTxn", 5, transactional_id=name, producer_id=producer[0], producer_epoch=producer[1],
+                              committed=is_committed)()
+
+    name = scene.choose_local_key(topic, key_type=1)
+    state = scene.request("InitProducerId", 5, transactional_id=name, transaction_timeout_ms=60_000)()
+    return step
 
 
 def create_groups(scene: Scene, names: Sequence[str], topic: str, partitions: int) -> None:
@@ -216,20 +237,50 @@ class Commits(Scene):
 
     @row("A transaction of one client", "partition", "Kafka")
     def transaction(self) -> Work:
-        self.await_coordinator(key_type=1)
-        state = self.request("InitProducerId", 5, transactional_id=self.topic, transaction_timeout_ms=60_000)()
+        return Work(make_transaction(self, self.topic, self.size, is_committed=True), self.size)
 
+
+class Aborted(Scene):
+    sizes, size_text = (300, 3000), "aborted transactions in the segment"
+
+    @row("Fetch of 1 kB with read_committed", "request", "Kafka")
+    def fetch_aborted(self) -> Work:
+        """Moldau verifies the index of aborted transactions when it reads it."""
+        topic = self.create_topic("aborted")
+        in_turn(*[make_transaction(self, topic, 1, is_committed=False)] * self.size)()
+        request = self.request("Fetch", 12, isolation_level=READ_COMMITTED, topics=[
+            {"topic": topic, "partitions": [{"fetch_offset": self.size, "partition_max_bytes": 1000}]}])
+        require(request()["responses"][0]["partitions"][0]["aborted_transactions"], "nothing was aborted")
+        return Work(request)
+
+
+class Tokens(Scene):
+    """Kafka's ACLs know no groups, so there is no peer."""
+    sizes, size_text = (20, 200), "groups in the token"
+
+    def start_moldau(self) -> None:
+        self.issuer, self.port = Issuer(self.system.dir), free_port()
+        key_set = Path(self.system.dir, "keys.json")
+        key_set.write_text(self.issuer.key_set)
+        self.system.settings["listeners"] += f",SASL_SSL://127.0.0.1:{self.port}"
+        self.system.settings |= {
+            "sasl.enabled.mechanisms": "OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url": key_set.as_uri(),
+            "sasl.oauthbearer.expected.issuer": ISSUER, "sasl.oauthbearer.expected.audience": AUDIENCE}
+        self.system.start()
+
+    @row("TLS handshake, OAUTHBEARER login, and Metadata by a group's ACL", "connection")
+    def login_with_groups(self) -> Work:
         def step() -> None:
-            nonlocal state
-            producer = state["producer_id"], state["producer_epoch"]
-            batch = txnwire.batch(b"record", producer, 0)
-            partitions = [{"index": index, "records": batch} for index in range(self.size)]
-            self.request("Produce", 12, transactional_id=self.topic, acks=-1, timeout_ms=60_000,
-                         topic_data=[{"name": self.topic, "partition_data": partitions}])()
-            state = self.request("EndTxn", 5, transactional_id=self.topic, producer_id=producer[0],
-                                 producer_epoch=producer[1], committed=True)()
+            with Connection(f"127.0.0.1:{self.port}", context) as connection:
+                require(connection.authenticate("OAUTHBEARER", token)["error_code"] == 0, "the token was refused")
+                Request(connection, "Metadata", 12, topics=[{"name": topic}])()
 
-        return Work(step, self.size)
+        topic, groups = self.create_topic("tokens"), make_names("team", self.size)
+        self.request("CreateAcls", 2, creations=[
+            {"resource_type": TOPIC, "resource_name": topic, "principal": f"Group:{groups[-1]}", "host": "*",
+             "operation": READ, "permission_type": ALLOW}])()
+        token, context = bearer(self.issuer.token("service", groups=groups)), self.system.authority.context()
+        return Work(step)
 
 
 class Members(Scene):
@@ -369,10 +420,12 @@ class Topics(Scene):
 
 def make_warm_up(scene: Scene) -> Step:
     """Small requests of the common kinds, for the code that all rows share."""
-    topic, tls = scene.create_topic("warm-up"), scene.stack.enter_context(scene.connect_with_tls())
-    scene.await_coordinator()
+    topic, connections = scene.create_topic("warm-up"), [scene.connection]
+    if len(scene.system.brokers) == 1:
+        connections.append(scene.stack.enter_context(scene.connect_with_tls()))
     orders, fetch = tuple(make_orders(5)), [{"topic": topic, "partitions": [{"partition_max_bytes": 4096}]}]
-    return in_turn(*(produce(scene.connection, topic, encode_batch(orders, codec)) for codec in (NONE, LZ4, ZSTD)),
-                   produce(tls, topic, encode_batch(orders)), commit(scene, topic, topic, 1),
-                   *(Request(connection, "Fetch", 12, topics=fetch) for connection in (scene.connection, tls)),
+    return in_turn(*(produce(scene.connection, topic, encode_batch(orders, codec)) for codec in (LZ4, ZSTD)),
+                   *(produce(connection, topic, encode_batch(orders)) for connection in connections),
+                   *(Request(connection, "Fetch", 12, topics=fetch) for connection in connections),
+                   commit(scene, scene.choose_local_key(topic), topic, 1),
                    scene.request("Metadata", 12, topics=[{"name": topic}]), scene.list_offsets([topic], 1))

@@ -35,7 +35,7 @@ class Result:
         if not self.smaller or "moldau" not in self.costs or "moldau" not in self.smaller.costs:
             return None
         large, small = self.costs["moldau"], self.smaller.costs["moldau"]
-        return large.elapsed / small.elapsed if self.row.is_command else large.cpu / small.cpu
+        return large.elapsed / small.elapsed if self.row.counts_elapsed else large.cpu / small.cpu
 
     def with_peer(self) -> "Result":
         return self.smaller if "peer" not in self.costs and self.smaller and "peer" in self.smaller.costs else self
@@ -44,7 +44,7 @@ class Result:
         """Below 1, the row misses an aim by this factor."""
         if "moldau" not in self.costs:
             return 0
-        figures = ["cpu", "elapsed"] if self.row.is_command else ["cpu"]
+        figures = ["cpu", "elapsed"] if self.row.counts_elapsed else ["cpu"]
         speed = min((self.with_peer().ratio("peer", figure) or math.inf) / RATIO_AIM for figure in figures)
         speed = max(speed, FLOOR_AIM * (self.ratio("floor") or 0))
         return min(speed, GROWTH_NOISE / (self.growth() or 1e-9))
@@ -87,12 +87,13 @@ def format_cells(result: Result, has_old: bool) -> list[str]:
     peer_name = result.row.peer if peer else ""
     if compared is not result:
         peer_name += f" with {compared.size:,}"
-    elapsed_ratio = compared.ratio("peer", "elapsed") if result.row.is_command else None
+    elapsed_ratio = compared.ratio("peer", "elapsed") if result.row.counts_elapsed else None
     cells = [f"{result.row.text}; {result.size:,} {result.size_text}",
-             f"{format_seconds(own.cpu)} / {result.row.unit}" if own else "failed", peer_name,
+             f"{format_seconds(own.cpu)} / {result.row.unit}" if own else "failed",
+             format_seconds(own.elapsed) if own and result.row.counts_elapsed else "", peer_name,
              format_ratio(compared.ratio("peer")) + "†" * bool(peer and not peer.is_steady),
              format_ratio(elapsed_ratio), format_ratio(result.over_floor()), format_ratio(result.growth())]
-    gain = result.ratio("old", "elapsed" if result.row.is_command else "cpu")
+    gain = result.ratio("old", "elapsed" if result.row.counts_elapsed else "cpu")
     return cells + [format_ratio(gain)] * has_old
 
 
@@ -104,7 +105,7 @@ def format_table(results: list[Result]) -> str:
     if tools:
         shown.append(min(tools, key=lambda tool: tool.with_peer().ratio("peer", "elapsed") or 0))
     has_old = any("old" in result.costs for result in results)
-    titles = ["Work", "Moldau's CPU", "Peer", "CPU ratio", "Elapsed ratio", "Over the floor", "Growth"]
+    titles = ["Work", "Moldau's CPU", "Elapsed", "Peer", "CPU ratio", "Elapsed ratio", "Over the floor", "Growth"]
     titles += ["Gain over the old build"] * has_old
     lines = ["| " + " | ".join(cells) + " |" for cells in (titles, *(format_cells(row, has_old) for row in shown))]
     lines.insert(1, "|---" * len(titles) + "|")

@@ -5,6 +5,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
+from probe import STALL_S
 from volumes import COLUMNS, REQUESTS_PER_MB
 
 Result = dict[str, Any]
@@ -27,6 +28,7 @@ TOOL_FIGURES = [("end_to_end", "mean_ms", "EndToEndLatency: mean, ms"),
                 ("end_to_end", "p99_ms", "EndToEndLatency: p99, ms"),
                 ("steady", "p99_ms", "ProducerPerformance, 10,000/s, 100 partitions: p99, ms"),
                 ("steady", "p999_ms", "the same: p99.9, ms"),
+                ("steady", "bare_longest_ms", "meanwhile, the longest bare sync, ms"),
                 ("saturated", "mb_per_s", "ProducerPerformance, saturated, 12 partitions: MB/s"),
                 ("large", "mb_per_s", "the same with batches of 256 KiB: MB/s")]
 
@@ -98,6 +100,15 @@ def figures_table(results: Result) -> Table:
     return table
 
 
+def stalls_table(results: Result) -> Table:
+    """Pass by pass, since a median would hide which pass met a stall."""
+    columns = {"p99_ms": "p99, ms", "max_ms": "max, ms", "bare_longest_ms": "longest bare sync, ms",
+               "bare_stalled_ms": f"in bare syncs of over {STALL_S * 1000:g} ms, ms"}
+    return [["each pass beside a bare loop", "system", *columns.values()],
+            *([label, series, *("; ".join(format_number(p[key]) for p in row["passes"]) for key in columns)]
+              for label, rows in by_workload(results).items() for series, row in rows.items())]
+
+
 def volume_table(results: Result) -> Table:
     table = [["what a volume got in a second", "system", *COLUMNS.values()]]
     for label, rows in by_workload(results).items() if results.get("volume_mb_per_s") else ():
@@ -124,7 +135,7 @@ def tools_table(results: Result) -> Table:
 
 
 def tables(results: Result) -> list[Table]:
-    makers = figures_table, volume_table, tools_table, targets_table
+    makers = figures_table, stalls_table, volume_table, tools_table, targets_table
     return [table for make in makers if len(table := make(results)) > 1]
 
 
