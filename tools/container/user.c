@@ -2,7 +2,8 @@
 #include "user.h"
 
 #include <errno.h>
-#include <ftw.h>
+#include <fcntl.h>
+#include <fts.h>
 #include <limits.h>
 #include <spawn.h>
 #include <string.h>
@@ -17,15 +18,12 @@
 #include "tools/image_user.h"
 #include "volume.h"
 
-#define OPEN_DIRECTORIES_MAX 16
 #define PROTECT_SCRIPTS "/usr/bin/moldau-protect-scripts"
 
 struct owner {
 	uid_t user;
 	gid_t group;
 };
-
-static struct owner new_owner;		/* nftw() has no context for its callback */
 
 /* The image's own directories have the group 0, for platforms that choose the user. */
 static struct owner choose_owner(const struct stat *directory)
@@ -47,11 +45,23 @@ static void find_parent(const char *dir, char path[PATH_MAX], struct stat *ret)
 	*ret = (struct stat){ .st_mode = S_IXOTH };
 }
 
-static int give_file(const char *path, const struct stat *status, int type, struct FTW *position)
+/* The device does not tell: on an overlay, a file can have another one than its directory. */
+static bool is_mount_point(const char *path)
 {
-	(void)type;
-	(void)position;
-	return status->st_uid == new_owner.user ? 0 : lchown(path, new_owner.user, new_owner.group);
+	struct statx status;
+
+	return statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW, 0, &status) == 0 &&
+	       (status.stx_attributes & STATX_ATTR_MOUNT_ROOT);
+}
+
+/* A directory is given after its contents. What is mounted in it is not ours to give. */
+static bool give_entry(FTS *walk, FTSENT *entry, struct owner owner)
+{
+	if (entry->fts_level > FTS_ROOTLEVEL && is_mount_point(entry->fts_path))
+		return fts_set(walk, entry, FTS_SKIP) == 0;
+	if (entry->fts_info == FTS_D || (entry->fts_info != FTS_NS && entry->fts_statp->st_uid == owner.user))
+		return true;
+	return lchown(entry->fts_path, owner.user, owner.group) == 0;
 }
 
 /* A directory that the user has named may contain other people's files. */
@@ -62,11 +72,24 @@ static bool is_only_ours(const char *dir)
 
 static bool give_directory(const char *dir, struct owner owner)
 {
-	new_owner = owner;
 	/* The broker's user may have replaced the directory by a link to one of root's. */
 	if (!is_only_ours(dir))
 		return lchown(dir, owner.user, (gid_t)-1) == 0;
-	return nftw(dir, give_file, OPEN_DIRECTORIES_MAX, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) == 0;
+	char *roots[] = { (char *)(uintptr_t)dir, NULL };
+	FTS *walk = fts_open(roots, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL);
+	FTSENT *entry;
+
+	if (!walk)
+		return false;
+	do {
+		errno = 0;
+		entry = fts_read(walk);
+	} while (entry && give_entry(walk, entry, owner));
+	int error = errno;
+
+	fts_close(walk);
+	errno = error;
+	return error == 0;
 }
 
 static bool fail_to_give(const char *path)

@@ -83,12 +83,11 @@ static bool move_locked(const char *target)
 	/* The cluster may have run without the volume since an earlier attempt. */
 	if (fs_remove_tree(names.partial) != OK || fs_remove_tree(names.copied) != OK)
 		return fail(strerror(errno));
-	if (!copy_data(names.partial)) {
+	if (!copy_data(names.partial) || !container_user_adopt(names.partial) ||
+	    !rename_durably(names.partial, names.copied)) {
 		fs_remove_tree(names.partial);
 		return false;
 	}
-	if (!container_user_adopt(names.partial) || !rename_durably(names.partial, names.copied))
-		return false;
 	if (!rename_durably(DEFAULT_DATA_DIR, ORIGINAL) || !rename_durably(names.copied, target))
 		return false;
 	printable_line(stderr, "moldau: the data was moved. Its earlier copy in ./" ORIGINAL " can be deleted.");

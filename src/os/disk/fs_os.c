@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
-#include <ftw.h>
 #include <libgen.h>
 #include <limits.h>
 #include <stdbool.h>
@@ -18,7 +17,6 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#define OPEN_DIRECTORIES_MAX 16
 #define COMPARED_BYTES_MAX 8192
 #define COPY_BYTES (1u << 20)
 
@@ -148,19 +146,24 @@ uint64_t fs_free_bytes(const char *path)
 	return statvfs(path, &disk) == 0 ? (uint64_t)disk.f_bavail * disk.f_frsize : UINT64_MAX;
 }
 
-static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *position)
-{
-	(void)st;
-	(void)type;
-	(void)position;
-	return remove(path) == 0 || errno == ENOENT ? 0 : -1;
-}
-
+/* nftw()'s FTW_MOUNT would skip all files of an overlay, where they can have another device than their directory. */
 int fs_remove_tree(const char *path)
 {
-	int result = nftw(path, remove_entry, OPEN_DIRECTORIES_MAX, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
+	char *roots[] = { (char *)(uintptr_t)path, NULL };
+	FTS *walk = fts_open(roots, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL);
+	const FTSENT *entry;
 
-	return result == 0 || errno == ENOENT ? OK : E_IO;
+	if (!walk)
+		return errno == ENOENT ? OK : E_IO;
+	do {
+		errno = 0;
+		entry = fts_read(walk);
+	} while (entry && (entry->fts_info == FTS_D || remove(entry->fts_path) == 0 || errno == ENOENT));
+	int error = errno;
+
+	fts_close(walk);
+	errno = error;
+	return error == 0 ? OK : E_IO;
 }
 
 uint64_t fs_tree_bytes(const char *path)
