@@ -3,7 +3,7 @@
 
 #include <ctype.h>
 #include <errno.h>
-#include <limits.h>
+#include <fts.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -15,12 +15,14 @@
 #include "base/properties.h"
 #include "base/strings.h"
 #include "os/disk/file_os.h"
+#include "volume.h"
 
 #define OPTION "kafka-properties"
 #define FILE_NAME "server.properties"
 #define IMAGES_OWN_FILE "/usr/share/moldau/" FILE_NAME
 #define SETTING_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.-"
 #define SETTING_BYTES_MAX 150
+#define SEARCH_DEPTH 4		/* directories below a mount, which may be a whole project on a slow file share */
 #define VARIABLE_BYTES (3 * SETTING_BYTES_MAX + sizeof "KAFKA_CFG_")
 
 /* The images of Apache Kafka and Bitnami read these files. */
@@ -199,13 +201,13 @@ static bool has_settings(const char *path)
 	return found;
 }
 
+/* One that cannot be read may. */
 static bool asks_for_security(const char *path)
 {
 	struct properties settings = { 0 };
 	char unused[CONF_ERR_BYTES];
-	bool found = false;
+	bool found = file_read_properties(&settings, path, unused, sizeof unused) != OK;
 
-	(void)file_read_properties(&settings, path, unused, sizeof unused);
 	for (uint32_t i = 0; i < settings.n; i++) {
 		const struct property *setting = &settings.v[i];
 		bool is_secured = strstr(setting->value, "SSL") || strstr(setting->value, "SASL");
@@ -259,20 +261,48 @@ static void report_if_unread(struct unread_search *search, const char *path, boo
 	}
 	cli_error("the broker would ignore this file of settings", path,
 		  "Mount it at /mnt/shared/config/" FILE_NAME ", where it supplies the settings that the variables "
-		  "lack, or remove it.");
+		  "lack. If it is not for this broker, keep it out of the container.");
 	search->is_refused = true;
+}
+
+static bool is_brokers_file_name(const char *name)
+{
+	return strcmp(name, FILE_NAME) == 0 || strcmp(name, "broker.properties") == 0;
+}
+
+static void search_directory(struct unread_search *search, const char *dir, int depth)
+{
+	char *roots[] = { (char *)(uintptr_t)dir, NULL };
+	FTS *walk = fts_open(roots, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL);
+	struct stat status;
+
+	if (!walk)
+		return;
+	for (FTSENT *entry; !search->is_refused && (entry = fts_read(walk)) != NULL;) {
+		if (entry->fts_info == FTS_D) {
+			if (entry->fts_level > depth || str_has_prefix(str_of(entry->fts_name), STR(DEFAULT_DATA_DIR)))
+				fts_set(walk, entry, FTS_SKIP);
+		} else if (is_brokers_file_name(entry->fts_name)) {
+			if (stat(entry->fts_path, &status) == 0 && S_ISREG(status.st_mode))
+				report_if_unread(search, entry->fts_path, false);
+		}
+	}
+	fts_close(walk);
+}
+
+static bool belongs_to_kernel(const char *path)
+{
+	return file_path_below(path, "/proc") || file_path_below(path, "/sys") || file_path_below(path, "/dev");
 }
 
 static void on_mount(void *ctx, const struct file_mount *mount)
 {
-	const char *name = basename(mount->point);
-	char path[PATH_MAX];
-
-	snprintf(path, sizeof path, "%s/" FILE_NAME, mount->point);
-	if (strcmp(name, FILE_NAME) == 0 || strcmp(name, "broker.properties") == 0)
+	if (is_brokers_file_name(basename(mount->point)))
 		report_if_unread(ctx, mount->point, true);
-	else
-		report_if_unread(ctx, path, false);
+	else if (strcmp(mount->point, "/") == 0)
+		search_directory(ctx, mount->point, 0);
+	else if (!belongs_to_kernel(mount->point))
+		search_directory(ctx, mount->point, SEARCH_DEPTH);
 }
 
 bool container_properties_check_unread(const struct cli *c)

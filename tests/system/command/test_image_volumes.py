@@ -68,6 +68,11 @@ def test_root_gives_away_nothing_but_the_data():
     sh("install -d -g 1000 -m 2770 srv", "mkdir srv/data", "touch srv/data/key")
     container = create(mounts={"/srv": "srv"}, command=["--dir", "/srv/data"]).start().wait_for_log()
     assert find_users(container) == {"10001"} and os.stat("srv/data/key").st_uid == 0 and os.stat("srv").st_gid == 1000
+    assert container.stop() == 0
+    sh("mkdir -p volume/moldau-data/keys", "touch volume/moldau-data/key")
+    mounts = {LOGS: "volume", f"{LOGS}/moldau-data/key": "srv/data/key", f"{LOGS}/moldau-data/keys": "srv"}
+    create("nested", mounts=mounts).start().wait_for_log()
+    assert os.stat("srv/data/key").st_uid == 0
 
 
 @isolated_with_users
@@ -99,13 +104,15 @@ def test_the_data_moves_to_a_volume_that_is_added_later():
     container = create(mounts={"/var/lib/moldau": "anonymous"}).start().wait_for_log()
     container.run("moldau produce orders", stdin="before\n")
     container.stop(signal.SIGKILL)
-    sh("mkdir small", "mount -t tmpfs -o size=4k small small", "mkdir small/layer small/work small/lower",
-       "mkdir full", "mount -t overlay -o lowerdir=small/lower,upperdir=small/layer,workdir=small/work full full")
+    # With layers on two file systems, an overlay's files have another device number than its directories.
+    sh("mkdir small lower full", "mount -t tmpfs -o size=4k small small", "mkdir small/layer small/work",
+       "mount -t overlay -o lowerdir=lower,upperdir=small/layer,workdir=small/work full full")
     container.mounts[LOGS] = "full"
     expect_refusal(container, "cannot move the data")
-    assert os.listdir("full") == []
+    assert os.listdir("full") == [] and "No space left" in container.log()
 
-    sh("install -d -o 1000 -m 700 volume", "mkdir -p volume/moldau-data.partial/left")
+    sh("mount -o remount,size=1g small", "ln -s full volume", "chown 1000 full", "chmod 700 full",
+       "mkdir -p volume/moldau-data.partial/left")
     container.mounts[LOGS] = "volume"
     container.start().wait_for_log().run("moldau produce orders", stdin="after\n")
     assert container.stop() == 0 and os.listdir("volume") == ["moldau-data"]
@@ -135,3 +142,18 @@ def test_a_mounted_file_of_settings_is_never_ignored_silently():
     assert re.findall(r"(\S+) is not read", container.log()) == ["/project/server.properties"]
     Path("config/server.properties").write_text("listeners=SASL_PLAINTEXT://:9092\n")
     expect_refusal(create("secured", mounts={"/project": "config"}), "would ignore this file")
+
+
+@isolated_with_users
+def test_a_secured_file_below_a_mount_stops_the_broker_and_others_are_named():
+    sh("mkdir -p project/docker/kafka/config/kraft project/pipe", "mkfifo project/pipe/server.properties")
+    files = {"docker/server.properties": "listeners=SASL_PLAINTEXT://:9092\n",
+             "docker/kafka/config/kraft/broker.properties": "ssl.client.auth=required\n"}
+    for number, (name, text) in enumerate(files.items()):
+        Path("project", name).write_text(text)
+        expect_refusal(create(f"kafka{number}", mounts={"/project": "project"}), f"of settings\n  /project/{name}")
+        Path("project", name).write_text("num.partitions=3\n")
+    container = create(mounts={"/project": "project"}).start().wait_for_log()
+    assert len(re.findall(r"/project/docker/\S+ is not read", container.log())) == 2
+    Path("project/docker/server.properties").chmod(0o600)
+    expect_refusal(create("unreadable", mounts={"/project": "project"}, user="10001:10001"), "would ignore this file")
