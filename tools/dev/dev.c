@@ -875,8 +875,13 @@ static bool begin_startup(struct dev *d)
 			return die("the quorum's certificate cannot be used", why, NULL);
 		d->startup_options.quorum_tls = tls_os_port(tls);
 	}
-	if (cluster->runs_quorum)
+	if (cluster->runs_quorum) {
 		d->startup_options.own_quorum_node = cluster->own_node;
+		d->startup_options.is_only_node = cluster->membership->nodes_n == 1;
+	} else if (!cluster->is_shared && d->nodes == 1) {
+		d->startup_options.own_quorum_node = d->quorum_addresses;
+		d->startup_options.is_only_node = true;
+	}
 	if (d->startup_options.broker_port || cluster->is_shared)
 		d->startup = dev_startup_new(d->launcher, &d->startup_options);
 	return true;

@@ -4,6 +4,7 @@
 #include "auth/records.h"
 #include "auth/sasl/sasl_client.h"
 #include "base/assert.h"
+#include "base/text.h"
 #include "client/kafka.h"
 #include "client/quorum.h"
 #include "client/quorum_probe.h"
@@ -22,6 +23,8 @@
 #define RETRY_US 100000			/* between requests that may fail for long */
 #define ENDPOINTS_OF_BROKERS 1
 #define CREATE_TOPICS_VERSION 4		/* the first with the broker's default for the partitions */
+#define VOTERS_TEXT_BYTES (QUORUM_MEMBERS_MAX * (QUORUM_ADDRESS_MAX + 16))
+#define SHRINK_HINT "To remove voters, see \"Adding and removing controllers\" in docs/start/several-brokers.md."
 
 enum step { AWAIT_QUORUM, READ_BROKER_KEY, AWAIT_BROKER, CREATE_TOPICS, DONE };
 
@@ -88,6 +91,39 @@ static bool is_quorum_ready(struct dev_startup *startup)
 		must(err == OK);
 	}
 	return q_state(startup->quorum) == Q_READY;
+}
+
+/* The voters are in the node's log. The variables name them only for a new quorum. */
+static int list_stored_voters(const struct dev_startup *startup, char ret[VOTERS_TEXT_BYTES])
+{
+	const struct quorum_status *status = quorum_probe_status(startup->own_node);
+	struct text list = text_open(ret, VOTERS_TEXT_BYTES);
+	int voters = 0;
+
+	for (uint32_t i = 0; status->known && i < status->members_n; i++) {
+		const struct quorum_member *member = &status->members[i];
+
+		if (member->voter)
+			text_printf(&list, "%s%d@%s", voters++ > 0 ? "," : "", (int)member->id, member->address);
+	}
+	return voters;
+}
+
+/* Alone, the node could never be elected. To force a new quorum could lose what the others have committed. */
+static bool refuse_part_of_quorum(struct dev_startup *startup)
+{
+	const struct quorum_status *status = quorum_probe_status(startup->own_node);
+	char voters[VOTERS_TEXT_BYTES];
+	int own_votes = status->role == QUORUM_LEARNER || status->role == QUORUM_NOT_MEMBER ? 0 : 1;
+
+	if (!startup->options.is_only_node || list_stored_voters(startup, voters) <= own_votes)
+		return false;
+	cli_error("this container's data belongs to a quorum with other voters, which its variables do not name",
+		  voters,
+		  "Restore the earlier variables and start all voters, or use an empty volume for a new "
+		  "cluster. " SHRINK_HINT);
+	startup->client_options.loop->calls->stop(startup->client_options.loop, CLI_USAGE);
+	return true;
 }
 
 /*
@@ -273,6 +309,7 @@ static void report_long_wait(struct dev_startup *startup)
 		[DONE] = "the control plane",
 	};
 	bool is_first = startup->next_report_us == 0;
+	char voters[VOTERS_TEXT_BYTES];
 
 	if (now_us(startup) < startup->next_report_us)
 		return;
@@ -282,6 +319,11 @@ static void report_long_wait(struct dev_startup *startup)
 	if (startup->lacks_brokers)
 		fprintf(stderr,
 			"moldau: still waiting for enough brokers for the replication factor in KAFKA_CREATE_TOPICS\n");
+	else if (startup->step == AWAIT_QUORUM && list_stored_voters(startup, voters) > 1)
+		printable_line(stderr,
+			       "moldau: still waiting for the quorum. A majority of its voters %s must run, with the "
+			       "same " SECRET_VARIABLE " if one is set. " SHRINK_HINT,
+			       voters);
 	else if (startup->options.broker_id >= 0 && startup->step < CREATE_TOPICS)
 		fprintf(stderr, "moldau: still waiting for %s. The quorum at %s must run Moldau's image, with the same "
 				SECRET_VARIABLE " if one is set. A new quorum needs all its nodes.\n",
@@ -297,7 +339,7 @@ bool dev_startup_poll(struct dev_startup *startup)
 		return false;
 	switch (startup->step) {
 	case AWAIT_QUORUM:
-		if (is_own_node_a_voter(startup))
+		if (!refuse_part_of_quorum(startup) && is_own_node_a_voter(startup))
 			startup->step = first_step_for_broker(&startup->options);
 		return false;
 	case READ_BROKER_KEY:

@@ -1,6 +1,6 @@
 /*
  * dev_startup.h - waits until the one broker of `moldau dev` serves clients, and creates its initial topics. If
- * the container has a node of a shared quorum, it first waits until that node votes.
+ * the container has a quorum node, it first waits until that node votes.
  *
  * It connects to the inter-broker listener. If the broker is secured, it logs in with the broker key from the quorum,
  * so that it needs no user and no ACL.
@@ -18,7 +18,8 @@ struct net_tls;
 
 struct dev_startup_options {
 	const char *quorum_addresses;		/* HOST:PORT,...; borrowed */
-	const char *own_quorum_node;		/* of a shared quorum: its address; borrowed. NULL: there is none */
+	const char *own_quorum_node;		/* its address; borrowed. NULL: there is none to wait for */
+	bool is_only_node;			/* it was started without peers */
 	char broker_host[MEMBERSHIP_HOST_BYTES];
 	int broker_port;			/* 0: there is no broker */
 	struct net_tls *quorum_tls, *broker_tls;	/* NULL: none */
@@ -31,7 +32,10 @@ struct dev_startup_options {
 
 /* It lives as long as the launcher. */
 struct dev_startup *dev_startup_new(struct dev_launcher *launcher, const struct dev_startup_options *options);
-/* Takes the next step without blocking, and returns whether all are done. A refused topic stops the launcher. */
+/*
+ * Takes the next step without blocking, and returns whether all are done. A refused topic stops the launcher, and so
+ * does an only node whose data is that of a larger quorum.
+ */
 bool dev_startup_poll(struct dev_startup *startup);
 /* Once all steps are done: the key with which it has logged in, or NULL if the broker is not secured. */
 const uint8_t *dev_startup_broker_key(const struct dev_startup *startup);

@@ -146,6 +146,45 @@ def test_a_broker_that_ran_alone_can_be_joined():
 
 
 @isolated_with_users
+def test_a_controller_grows_to_three_and_runs_alone_again_only_after_their_removal():
+    network = ContainerNetwork()
+    alone = kraft("kafka1", "broker,controller", ["kafka1"])
+    first = network.add("kafka1", alone | {"KAFKA_CREATE_TOPICS": "orders:3:1"})
+    for name in BROKERS[1:]:
+        network.add(name, kraft(name, "broker,controller", BROKERS))
+    network.up("kafka1")
+    written = produce("kafka1", "alone")
+    network.stop("kafka1")
+    together = first.variables | kraft("kafka1", "broker,controller", BROKERS)
+    first.variables = together
+    network.up(*BROKERS)
+    assert consume("kafka3") == sorted(written)
+    for name in BROKERS:
+        network.stop(name)
+
+    without_roles = {name: value for name, value in together.items() if name not in alone} | listeners("kafka1")
+    for first.variables in together | alone, without_roles:
+        network.start("kafka1")
+        expect_refusal(first, "a quorum with other voters")
+        assert "2@kafka2:" in first.log() and "Restore the earlier variables" in first.log()
+
+    first.variables = together
+    for container in network.containers.values():
+        container.variables["KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR"] = "1"
+    network.up(*BROKERS)
+    first.run("moldau topics alter __consumer_offsets --replication-factor 1 --yes && moldau brokers drain 2 3")
+    for name in "kafka3", "kafka2":
+        first.run(f"moldau quorum remove {name[-1]}")
+        network.stop(name)
+        first.run(f"moldau brokers unregister {name[-1]}")
+    network.stop("kafka1")
+    first.variables = together | alone
+    network.up("kafka1")
+    written += produce("kafka1", "again")
+    assert consume("kafka1") == sorted(written)
+
+
+@isolated_with_users
 def test_the_image_replaces_an_ensemble_of_zookeeper():
     network = ContainerNetwork()
     servers = "server.1=zoo1:2888:3888;2181 server.2=0.0.0.0:2888:3888;2181 server.3=zoo3:2888:3888;2181"
