@@ -13,6 +13,7 @@
 #include "os/clock_os.h"
 #include "os/crypto/cert_os.h"
 #include "os/crypto/crypto_os.h"
+#include "os/crypto/tls_os.h"
 #include "os/disk/file_os.h"
 #include "os/net/net_os.h"
 #include "os/shm_os.h"
@@ -426,6 +427,20 @@ bool container_cluster_prepare(struct container_cluster *cluster, const char *ru
 				     on_claim_taken, cluster);
 	if (cluster->is_shared && cluster->membership->secret)
 		return write_certificates(cluster, run_dir);
+	return true;
+}
+
+bool container_cluster_load_tls(const struct container_cluster *cluster, struct net_tls **ret)
+{
+	char why[CONF_ERR_BYTES];
+	struct tls_os *tls;
+
+	*ret = NULL;
+	if (!cluster->identity[0])
+		return true;
+	if (tls_os_new(cluster->identity, cluster->identity, cluster->ca, TLS_CLIENT_NEED, &tls, why, sizeof why) != OK)
+		return fail("the quorum's certificate cannot be used", why, NULL);
+	*ret = tls_os_port(tls);
 	return true;
 }
 

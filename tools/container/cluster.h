@@ -15,6 +15,8 @@
 
 #define CONTAINER_LIST_BYTES (MEMBERSHIP_NODES_MAX * (MEMBERSHIP_HOST_BYTES + 24))
 
+struct net_tls;
+
 struct container_cluster {			/* starts zeroed, which is a broker that is alone */
 	bool is_shared;			/* the quorum is not private to this container */
 	bool runs_quorum;		/* if it is shared: one of its nodes is in this container */
@@ -39,6 +41,8 @@ struct container_cluster {			/* starts zeroed, which is a broker that is alone *
 bool container_cluster_decide(struct container_cluster *cluster, struct kafka_variables *kafka, const char *dir);
 /* Once the directories exist: writes the files that the decision needs. False: an error was printed. */
 bool container_cluster_prepare(struct container_cluster *cluster, const char *run_dir);
+/* For the quorum's clients in this process. *ret is NULL if the quorum has no TLS. False: an error was printed. */
+bool container_cluster_load_tls(const struct container_cluster *cluster, struct net_tls **ret);
 void container_cluster_remove_files(const struct container_cluster *cluster);
 /* Whether dir/tier may be the default store of tiered storage, although no other container can read it. */
 bool container_cluster_may_tier_locally(const struct container_cluster *cluster);

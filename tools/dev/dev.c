@@ -866,15 +866,9 @@ static int choose_registry(struct dev *d, const struct cli *c)
 static bool begin_startup(struct dev *d)
 {
 	const struct container_cluster *cluster = &d->variables.cluster;
-	char why[CONF_ERR_BYTES];
-	struct tls_os *tls;
 
-	if (cluster->identity[0]) {
-		if (tls_os_new(cluster->identity, cluster->identity, cluster->ca, TLS_CLIENT_NEED, &tls, why,
-			       sizeof why) != OK)
-			return die("the quorum's certificate cannot be used", why, NULL);
-		d->startup_options.quorum_tls = tls_os_port(tls);
-	}
+	if (!container_cluster_load_tls(cluster, &d->startup_options.quorum_tls))
+		return false;
 	if (cluster->runs_quorum) {
 		d->startup_options.own_quorum_node = cluster->own_node;
 		d->startup_options.is_only_node = cluster->membership->nodes_n == 1;
