@@ -67,9 +67,11 @@ void records_put_ledger(struct registry_call *call);
 /* The schema in the request's body. */
 struct proposal {
 	struct registry_content given;
-	char key[24];			/* of its results: differs if its references come to mean other schemas */
+	uint64_t given_hash;		/* of that text, as a schema's text_hash */
+	char key[24];			/* of its results: a hash of all that they depend on */
 	bool normalizes;
 	const char *parsed;		/* NULL until proposal_parse() */
+	uint64_t parsed_hash;		/* 0 until that, or proposal_hash_parsed() */
 	const char *defect;		/* why it can only be looked up or imported, or NULL */
 };
 
@@ -77,11 +79,11 @@ struct proposal {
 bool proposal_read(struct registry_call *call, struct proposal *ret);
 void proposal_release(struct proposal *proposal);
 bool proposal_parse(struct registry_call *call, struct proposal *proposal);
+/* This and proposal_get_fingerprint() parse only what the state's digests lack. */
+bool proposal_hash_parsed(struct registry_call *call, struct proposal *proposal);
 /* Refuses a flaw (schema/protocol.h), unless a setting allows it or the subject's latest version has it too. */
 bool proposal_require_validity(struct registry_call *call, const struct proposal *proposal);
-/* For a proposal that has been parsed. */
-bool proposal_get_fingerprint(struct registry_call *call, const struct proposal *proposal, bool normalizes,
-			      uint64_t *ret);
+bool proposal_get_fingerprint(struct registry_call *call, struct proposal *proposal, bool normalizes, uint64_t *ret);
 /* The version that a reference names, or NULL. It sets no outcome. */
 struct registry_version *definition_find_target(const struct registry_state *state, const json_t *reference);
 /* Sets one of the schema's fingerprints. */

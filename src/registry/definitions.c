@@ -14,7 +14,7 @@ struct resolver {
 	const struct registry_state *state;
 	json_t *names;			/* that have been seen */
 	json_t *resolved;		/* as in a definition; NULL: the texts are not needed */
-	struct sip ids;
+	struct sip hash;		/* of those names and texts */
 	size_t bytes;
 	const json_t *missing;		/* the reference that names no version */
 };
@@ -42,12 +42,13 @@ static bool resolve(struct resolver *r, const json_t *references)
 		const struct registry_schema *schema = target->schema;
 
 		json_object_set_new(r->names, name, json_true());
-		sip_more(&r->ids, &schema->id, sizeof schema->id);
 		r->bytes += (size_t)schema->content.text.len;
 		if (json_object_size(r->names) > SCHEMA_REFERENCES_MAX || r->bytes > SCHEMA_TOTAL_BYTES_MAX)
 			return false;
 		if (!resolve(r, schema->content.references))
 			return false;
+		sip_more(&r->hash, name, strlen(name));
+		sip_more(&r->hash, &schema->text_hash, sizeof schema->text_hash);
 		if (r->resolved)
 			json_array_append_new(r->resolved,
 					      json_pack("{ss ss}", "name", name, "schema", schema->content.text.p));
@@ -55,17 +56,17 @@ static bool resolve(struct resolver *r, const json_t *references)
 	return true;
 }
 
-/* resolved may be NULL. *ret_hash is of the ids that the references name. */
+/* resolved may be NULL. *ret_hash has taken in what it gets. */
 static bool resolve_content(struct registry_call *call, const struct registry_content *content, json_t *resolved,
-			    uint64_t *ret_hash)
+			    struct sip *ret_hash)
 {
 	struct resolver r = { .state = call->view.state, .names = json_object(), .resolved = resolved,
-			      .ids = sip_begin(&(struct sip_key){ (uint64_t)call->token, 0 }),
+			      .hash = sip_begin(&(struct sip_key){ call->view.state->seed, 0 }),
 			      .bytes = (size_t)content->text.len };
 	bool is_resolved = resolve(&r, content->references);
 
 	json_decref(r.names);
-	*ret_hash = sip_end(r.ids);
+	*ret_hash = r.hash;
 	if (is_resolved)
 		return true;
 	if (!r.missing)
@@ -81,7 +82,7 @@ static bool resolve_content(struct registry_call *call, const struct registry_co
 static json_t *make_definition(struct registry_call *call, const struct registry_content *content, const char *text)
 {
 	json_t *references = json_array();
-	uint64_t unused;
+	struct sip unused;
 
 	if (resolve_content(call, content, references, &unused))
 		return json_pack("{ss ss so}", "type", content->type, "schema", text, "references", references);
@@ -148,7 +149,7 @@ bool proposal_read(struct registry_call *call, struct proposal *ret)
 	static const char *const unsupported[] = { "ruleSet", "metadata", "schemaTagsToAdd", "schemaTagsToRemove",
 						   NULL };
 	const char *member = call_find_member(call->body, unsupported);
-	uint64_t hash;
+	struct sip hash;
 
 	*ret = (struct proposal){ .given.text = json_member_str(call->body, "schema"),
 				  .normalizes = call_flag(call, "normalize") || settings_normalize(call) };
@@ -166,8 +167,11 @@ bool proposal_read(struct registry_call *call, struct proposal *ret)
 		return false;
 	if (!resolve_content(call, &ret->given, NULL, &hash))
 		return false;
+	ret->given_hash = registry_hash(call->view.state->seed, ret->given.text);
+	sip_more(&hash, ret->given.type, strlen(ret->given.type));
+	sip_more(&hash, &ret->given_hash, sizeof ret->given_hash);
 	(void)snprintf(ret->key, sizeof ret->key, "%d%d%" PRIx64, ret->normalizes, (int)settings_validation(call),
-		       hash);
+		       sip_end(hash));
 	return true;
 }
 
@@ -204,6 +208,37 @@ static unsigned choose_options(const struct registry_call *call, const struct pr
 	return (proposal->normalizes ? NORMALIZE : 0U) | (settings_validation(call) == VALIDATE_STRICTLY ? STRICT : 0U);
 }
 
+static uint64_t hash_result(const struct registry_call *call, const struct call_result *result)
+{
+	return result->is_done ? registry_hash(call->view.state->seed, str_of(result->text)) : 0;
+}
+
+/* 0: there is none. */
+static uint64_t recall_digest(struct registry_call *call, const char *key)
+{
+	struct registry_state *state = call->view.state;
+
+	return registry_digests_find(&state->digests, registry_hash(state->seed, str_of(key)));
+}
+
+/* Returns it. A failure has none, so it is not remembered. */
+static uint64_t keep_digest(struct registry_call *call, const char *key, const struct call_result *result)
+{
+	struct registry_state *state = call->view.state;
+	uint64_t digest = hash_result(call, result);
+
+	if (digest != 0)
+		registry_digests_put(&state->digests, registry_hash(state->seed, str_of(key)), digest);
+	return digest;
+}
+
+static bool take_parsed(struct registry_call *call, struct proposal *proposal, const struct call_result *result)
+{
+	proposal->parsed = result->text;
+	proposal->parsed_hash = keep_digest(call, proposal->key, result);
+	return true;
+}
+
 /* Other registries have stored schemas that are not valid, and their applications must still find them. */
 bool proposal_parse(struct registry_call *call, struct proposal *proposal)
 {
@@ -211,20 +246,26 @@ bool proposal_parse(struct registry_call *call, struct proposal *proposal)
 	struct call_result strict, lenient;
 	char key[KEY_BYTES];
 
+	if (proposal->parsed)
+		return true;
 	if (!call_find_result(call, proposal->key, &strict))
 		return ask_to_parse(call, proposal->key, &proposal->given, options);
-	if (strict.is_done) {
-		proposal->parsed = strict.text;
-		return true;
-	}
+	if (strict.is_done)
+		return take_parsed(call, proposal, &strict);
 	proposal->defect = strict.text;
 	(void)snprintf(key, sizeof key, "%s lenient", proposal->key);
 	if (!call_find_result(call, key, &lenient))
 		return ask_to_parse(call, key, &proposal->given, options | LENIENT);
 	if (!lenient.is_done)
 		return registry_call_fail(call, REGISTRY_INVALID_SCHEMA, "Invalid schema: %s", proposal->defect);
-	proposal->parsed = lenient.text;
-	return true;
+	return take_parsed(call, proposal, &lenient);
+}
+
+bool proposal_hash_parsed(struct registry_call *call, struct proposal *proposal)
+{
+	if (proposal->parsed_hash == 0)
+		proposal->parsed_hash = recall_digest(call, proposal->key);
+	return proposal->parsed_hash != 0 || proposal_parse(call, proposal);
 }
 
 static bool ask_for_new_flaws(struct registry_call *call, const char *key, const struct proposal *proposal,
@@ -264,20 +305,19 @@ bool proposal_require_validity(struct registry_call *call, const struct proposal
 				  result.text);
 }
 
-static uint64_t hash_result(const struct registry_call *call, const struct call_result *result)
-{
-	return result->is_done ? registry_hash(call->view.state->seed, str_of(result->text)) : 0;
-}
-
-bool proposal_get_fingerprint(struct registry_call *call, const struct proposal *proposal, bool normalizes,
-			      uint64_t *ret)
+bool proposal_get_fingerprint(struct registry_call *call, struct proposal *proposal, bool normalizes, uint64_t *ret)
 {
 	struct call_result result;
 	char key[KEY_BYTES];
 
 	(void)snprintf(key, sizeof key, "%s compare %d", proposal->key, normalizes);
+	*ret = recall_digest(call, key);
+	if (*ret != 0)
+		return true;
+	if (!proposal_parse(call, proposal))
+		return false;
 	if (call_find_result(call, key, &result)) {
-		*ret = hash_result(call, &result);
+		*ret = keep_digest(call, key, &result);
 		return !result.is_exhausted ||
 		       registry_call_fail(call, REGISTRY_INVALID_SCHEMA,
 					  "The schema cannot be compared with the subject's versions: %s", result.text);

@@ -11,12 +11,11 @@
 /* By what is known so far of the proposal's text. */
 static bool has_same_text(const struct registry_schema *schema, const struct proposal *proposal)
 {
-	const struct registry_content *stored = &schema->content;
-	bool is_same = !proposal->normalizes && str_eq(stored->text, proposal->given.text);
+	bool is_same = !proposal->normalizes && schema->text_hash == proposal->given_hash;
 
-	if (proposal->parsed && strcmp(stored->text.p, proposal->parsed) == 0)
+	if (schema->text_hash == proposal->parsed_hash)
 		is_same = true;
-	return is_same && registry_differ_only_in_text(stored, &proposal->given);
+	return is_same && registry_differ_only_in_text(&schema->content, &proposal->given);
 }
 
 static bool has_element(const json_t *array, const json_t *element)
@@ -72,7 +71,7 @@ static const struct registry_version *scan_versions(const struct registry_call *
 }
 
 /*
- * *ret is NULL if the subject lacks the schema, and the proposal has been parsed then.
+ * *ret is NULL if the subject lacks the schema, and the proposal can be parsed then.
  *
  * Another registry may have stored the same schema in another spelling. An application that registers nothing would
  * stop after a migration, so the stored texts are parsed too before the search gives up. The call is run again after
@@ -89,7 +88,7 @@ static bool find_in_subject(struct registry_call *call, struct proposal *proposa
 	*ret = NULL;
 	if (!has_scanned && (*ret = scan_versions(call, proposal, with_deleted, 0)))
 		return true;
-	if (!proposal_parse(call, proposal))
+	if (!proposal_hash_parsed(call, proposal))
 		return false;
 	if (progress->is_absent || !subject || subject->versions_n == 0)
 		return true;
@@ -366,7 +365,7 @@ static bool choose_version(struct registry_call *call, const struct registry_sub
 	return true;
 }
 
-static bool check_is_same(struct registry_call *call, struct registry_schema *schema, const struct proposal *proposal)
+static bool check_is_same(struct registry_call *call, struct registry_schema *schema, struct proposal *proposal)
 {
 	bool normalizes = compares_normalized(call, proposal);
 	uint64_t fingerprint;
@@ -382,7 +381,7 @@ static bool check_is_same(struct registry_call *call, struct registry_schema *sc
 }
 
 /* *content is the proposal's, and becomes the stored one if the id exists. */
-static bool choose_id(struct registry_call *call, const struct proposal *proposal, struct registry_content *content,
+static bool choose_id(struct registry_call *call, struct proposal *proposal, struct registry_content *content,
 		      struct placement *p)
 {
 	struct registry_state *state = call->view.state;

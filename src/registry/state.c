@@ -266,6 +266,7 @@ static struct registry_schema *add_schema(struct registry_state *state, int32_t 
 	if (!own_key.p)
 		own_key.p = memcpy(schema->key, key->p, key->len);
 	schema->id = id;
+	schema->text_hash = registry_hash(state->seed, content->text);
 	schema->content = (struct registry_content){
 		.type = own_key.p,
 		.text = { own_key.p + key->len - 1 - content->text.len, content->text.len },
@@ -671,6 +672,7 @@ void registry_state_free(struct registry_state *state)
 	clear_setting(state, &state->settings[REGISTRY_MODE]);
 	must(state->subjects.n == 0 && state->contents.n == 0 && state->bytes == 0);
 	registry_skips_release(&state->skips);
+	registry_digests_release(&state->digests);
 	smap_release(&state->subjects);
 	smap_release(&state->ids);
 	smap_release(&state->contents);

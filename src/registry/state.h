@@ -12,6 +12,7 @@
 #include "base/buf.h"
 #include "base/str.h"
 #include "group/smap.h"
+#include "registry/digests.h"
 #include "registry/ids.h"
 #include "registry/skipped.h"
 
@@ -43,6 +44,7 @@ struct registry_schema {		/* it exists while a version has it */
 	bool is_in_guids;
 	bool is_in_contents;		/* false: another id had the same content first */
 	struct registry_content content;
+	uint64_t text_hash;		/* by the state's seed */
 	struct registry_reference *references;	/* in the order of content.references */
 	struct registry_version *versions;
 	/* Caches, which requests may set. */
@@ -104,6 +106,7 @@ struct registry_state {
 	uint64_t seed;
 	int64_t end;			/* the offset after the last record */
 	uint64_t visits;
+	struct registry_digests digests;	/* a cache, by the state's seed */
 };
 
 /* The seed is a secret, because clients choose the names. */

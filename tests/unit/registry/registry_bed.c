@@ -133,8 +133,8 @@ struct registry_call *bed_call(struct registry_bed *bed, const char *method, con
 	if (registry_call_is_malformed(call))
 		return call;
 	registry_call_run(call, &bed->view);
-	for (int questions = 0; call->outcome == REGISTRY_ASKS; questions++) {
-		must(questions < QUESTIONS_MAX);
+	for (bed->questions = 0; call->outcome == REGISTRY_ASKS; bed->questions++) {
+		must(bed->questions < QUESTIONS_MAX);
 		answer(call);
 		registry_call_run(call, &bed->view);
 	}

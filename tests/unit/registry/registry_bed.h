@@ -14,6 +14,7 @@ struct registry_bed {
 	struct bed_record *records;
 	size_t records_n, records_capacity;
 	int64_t end;
+	int questions;			/* to the stand-in, in the last request */
 };
 
 void bed_init(struct registry_bed *bed);

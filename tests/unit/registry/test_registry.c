@@ -188,6 +188,99 @@ Test(registry, the_changes_that_0_11_stored_under_redpandas_keys_hold)
 	bed_release(&bed);
 }
 
+/* ---- schemas that are sent again ---- */
+
+#define SPELLED "{\"schema\":\"a b\"}"
+#define REFERRING "{\"schema\":\"a b\",\"references\":[{\"name\":\"r\",\"subject\":\"r\",\"version\":1}]}"
+
+/* Registers the schema in the subject s. Returns how often moldau-schema was asked. */
+static int count_questions(struct registry_bed *bed, const char *body, const char *wanted)
+{
+	expect_response(bed, "POST", "/subjects/s/versions", body, wanted);
+	return bed->questions;
+}
+
+Test(registry, a_known_schema_is_parsed_once_and_follows_deletions_and_settings)
+{
+	struct registry_bed bed;
+
+	bed_init(&bed);
+	cr_assert_eq(count_questions(&bed, SPELLED, "\"id\":1,"), 1);
+	cr_assert_eq(count_questions(&bed, SPELLED, "\"id\":1,"), 0);
+	cr_assert_gt(count_questions(&bed, "{\"schema\":\"a b\",\"schemaType\":\"JSON\"}", "\"id\":2}"), 0);
+	expect_response(&bed, "PUT", "/config/s", "{\"normalize\":true}", "true");
+	cr_assert_eq(count_questions(&bed, SPELLED, "\"id\":1,"), 1);
+	expect_response(&bed, "DELETE", "/subjects/s/versions/1", "", "1");
+	expect_response(&bed, "POST", "/subjects/s", SPELLED, "40403");
+	expect_response(&bed, "POST", "/subjects/s?deleted=true", SPELLED, "\"version\":1,");
+	expect_response(&bed, "DELETE", "/subjects/s/versions/1?permanent=true", "", "1");
+	expect_response(&bed, "PUT", "/mode/s", "{\"mode\":\"READONLY\"}", "READONLY");
+	(void)count_questions(&bed, SPELLED, "42205");
+	expect_response(&bed, "DELETE", "/mode/s", "", "READONLY");
+	cr_assert_gt(count_questions(&bed, SPELLED, "\"id\":3,"), 0);
+	bed_reload(&bed);
+	cr_assert_eq(count_questions(&bed, SPELLED, "\"id\":3,"), 1);
+	bed_release(&bed);
+}
+
+/* As another registry would, in a spelling that this one does not store. */
+static void append_first_version(struct registry_bed *bed, const char *subject, const char *value)
+{
+	char key[96];
+
+	(void)snprintf(key, sizeof key, "{\"keytype\":\"SCHEMA\",\"subject\":\"%s\",\"version\":1}", subject);
+	bed_append(bed, bytes_of_str(str_of(key)), bytes_of_str(str_of(value)));
+}
+
+Test(registry, a_known_schema_is_parsed_again_if_a_reference_gets_another_text_under_its_id)
+{
+	struct registry_bed bed;
+
+	bed_init(&bed);
+	append_first_version(&bed, "r", "{\"id\":1,\"schema\":\"old\"}");
+	append_first_version(&bed, "s",
+			     "{\"id\":2,\"schema\":\" ab\","
+			     "\"references\":[{\"name\":\"r\",\"subject\":\"r\",\"version\":1}]}");
+	cr_assert_eq(count_questions(&bed, REFERRING, "\"id\":2,"), 3);
+	cr_assert_eq(count_questions(&bed, REFERRING, "\"id\":2,"), 0);
+	append_first_version(&bed, "r", "{\"id\":1,\"schema\":\"new\"}");
+	cr_assert_geq(count_questions(&bed, REFERRING, "\"id\":2,"), 2);
+	append_first_version(&bed, "r", NULL);
+	(void)count_questions(&bed, REFERRING, "does not exist");
+	bed_release(&bed);
+}
+
+Test(registry, a_failure_is_not_remembered)
+{
+	struct registry_bed bed;
+
+	bed_init(&bed);
+	for (int i = 0; i < 2; i++)
+		cr_assert_eq(count_questions(&bed, "{\"schema\":\"?\"}", "42201"), 2);
+	bed_release(&bed);
+}
+
+Test(registry, a_digest_in_use_outlasts_any_number_of_others)
+{
+	const uint64_t capacity = (uint64_t)REGISTRY_DIGEST_SETS * REGISTRY_DIGESTS_A_SET;
+	struct registry_digests digests = { 0 };
+	uint64_t kept = 0;
+
+	registry_digests_put(&digests, 1, 7);
+	for (uint64_t i = 1; i <= 3 * capacity; i++) {
+		registry_digests_put(&digests, i << 32, i);
+		cr_assert(i % 1000 != 0 || registry_digests_find(&digests, 1) == 7);
+	}
+	for (uint64_t i = 1; i <= 3 * capacity; i++) {
+		uint64_t found = registry_digests_find(&digests, i << 32);
+
+		cr_assert(found == 0 || found == i);
+		kept += found != 0;
+	}
+	cr_assert_eq(kept, capacity - 1);
+	registry_digests_release(&digests);
+}
+
 /* ---- random histories ---- */
 
 struct trial {
@@ -242,6 +335,27 @@ static int request(struct trial *t, const char *method, const char *target, cons
 	return error;
 }
 
+/* A broker that has just started gives the same response as one that has seen all earlier requests. */
+static void look_up_without_digests(struct trial *t, const char *subject, const char *body)
+{
+	struct registry_state *state = t->bed.view.state;
+	char target[64];
+
+	(void)snprintf(target, sizeof target, "/subjects/%s", subject);
+	struct registry_call *warm = bed_call(&t->bed, "POST", target, str_of(body));
+	const struct registry_digests kept = state->digests;
+
+	state->digests = (struct registry_digests){ 0 };
+	struct registry_call *cold = bed_call(&t->bed, "POST", target, str_of(body));
+
+	registry_digests_release(&state->digests);
+	state->digests = kept;
+	cr_assert(str_eq(str_of_bytes(bytes_of_buf(&warm->response)), str_of_bytes(bytes_of_buf(&cold->response))),
+		  "seed %lu", t->seed);
+	registry_call_free(warm);
+	registry_call_free(cold);
+}
+
 static void register_randomly(struct trial *t, const char *subject)
 {
 	bool refers = rng_below(&t->rng, 3) == 0;
@@ -253,6 +367,7 @@ static void register_randomly(struct trial *t, const char *subject)
 	(void)snprintf(body, sizeof body, "{\"schema\":\"text%c%u\",\"references\":[%s]}",
 		       "__ !?"[rng_below(&t->rng, 5)], rng_below(&t->rng, 6), references);
 	(void)snprintf(target, sizeof target, "/subjects/%s/versions", subject);
+	look_up_without_digests(t, subject, body);
 	if (request(t, "POST", target, body) != 0)
 		return;
 	int64_t end = t->bed.end;
