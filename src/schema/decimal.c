@@ -2,6 +2,7 @@
 #include "schema/decimal.h"
 
 #include <fenv.h>
+#include <float.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -137,6 +138,9 @@ bool decimal_to_real(const char *text, bool is_float, double *ret)
 	*ret = is_float ? strtof(text, NULL) : strtod(text, NULL);
 	if (!decimal_parse(str_of(text), &typed) || typed.digits > REAL_DIGITS_MAX || !isfinite(*ret))
 		return false;
+	/* With so few digits, every number in the normal range survives the conversion. */
+	if (typed.digits <= (is_float ? FLT_DIG : DBL_DIG) && fabs(*ret) >= (is_float ? FLT_MIN : DBL_MIN))
+		return true;
 	return typed.digits == 0 || rounds_to(*ret, FE_DOWNWARD, &typed) || rounds_to(*ret, FE_UPWARD, &typed);
 }
 

@@ -7,11 +7,6 @@
 
 #define UNICODE_ESCAPE_CHARS 6
 
-static bool is_space(char c)
-{
-	return c == ' ' || c == '\t' || c == '\r' || c == '\n';
-}
-
 static int get_nesting(char c)
 {
 	return (c == '{' || c == '[') - (c == '}' || c == ']');
@@ -38,14 +33,15 @@ static int32_t measure_token(struct str text)
 
 	if (text.p[0] == '"' || is_punctuation(text.p[0]))
 		return min(len, text.len);
-	while (len < text.len && text.p[len] != '"' && !is_punctuation(text.p[len]) && !is_space(text.p[len]))
+	while (len < text.len && text.p[len] != '"' && !is_punctuation(text.p[len]) &&
+	       !json_text_is_space(text.p[len]))
 		len++;
 	return len;
 }
 
 struct str json_text_take_token(struct str *rest)
 {
-	while (rest->len > 0 && is_space(rest->p[0]))
+	while (rest->len > 0 && json_text_is_space(rest->p[0]))
 		*rest = (struct str){ rest->p + 1, rest->len - 1 };
 	if (rest->len <= 0)
 		return STR("");
@@ -64,18 +60,33 @@ static bool skip_digits(struct str *text)
 	return text->len < before;
 }
 
+/* Cheaper than str_skip_prefix(), which matters for a record of many numbers. */
+static bool skip_either(struct str *text, char a, char b)
+{
+	if (text->len <= 0 || (text->p[0] != a && text->p[0] != b))
+		return false;
+	*text = (struct str){ text->p + 1, text->len - 1 };
+	return true;
+}
+
+int32_t json_text_measure_number(struct str text)
+{
+	struct str rest = text;
+
+	(void)skip_either(&rest, '-', '-');
+	if (!skip_either(&rest, '0', '0') && !skip_digits(&rest))
+		return 0;
+	if (skip_either(&rest, '.', '.') && !skip_digits(&rest))
+		return 0;
+	if (!skip_either(&rest, 'e', 'E'))
+		return text.len - rest.len;
+	(void)skip_either(&rest, '+', '-');
+	return skip_digits(&rest) ? text.len - rest.len : 0;
+}
+
 bool json_text_is_number(struct str token)
 {
-	(void)str_skip_prefix(&token, "-");
-	if (!str_skip_prefix(&token, "0") && !skip_digits(&token))
-		return false;
-	if (str_skip_prefix(&token, ".") && !skip_digits(&token))
-		return false;
-	if (!str_skip_prefix(&token, "e") && !str_skip_prefix(&token, "E"))
-		return token.len == 0;
-	if (!str_skip_prefix(&token, "+"))
-		(void)str_skip_prefix(&token, "-");
-	return skip_digits(&token) && token.len == 0;
+	return token.len > 0 && json_text_measure_number(token) == token.len;
 }
 
 struct str json_text_take_value(struct str *rest)
@@ -169,8 +180,13 @@ void json_text_put_string(struct buf *out, struct str text)
 
 void json_text_compact(struct str text, struct buf *out)
 {
-	for (struct str token; (token = json_text_take_token(&text)).len > 0;)
-		buf_put_str(out, token);
+	for (int32_t at = 0; at < text.len; at++) {
+		int32_t start = at;
+
+		while (at < text.len && !json_text_is_space(text.p[at]))
+			at += text.p[at] == '"' ? measure_string((struct str){ text.p + at, text.len - at }) : 1;
+		buf_put_str(out, (struct str){ text.p + start, min(at, text.len) - start });
+	}
 }
 
 /* The UTF-16 unit of the escape at this place, or -1. */
@@ -198,18 +214,27 @@ static void put_utf8(struct buf *out, uint32_t character)
 		buf_u8(out, (uint8_t)(0x80 | (character >> (6 * following) & 0x3f)));
 }
 
+int32_t json_text_read_unicode_escape(struct str text, uint32_t *ret_character)
+{
+	int32_t unit = read_unit(text, 0), low = unit < 0 ? -1 : read_unit(text, UNICODE_ESCAPE_CHARS);
+
+	if (unit >= 0xd800 && unit < 0xdc00 && low >= 0xdc00 && low < 0xe000) {
+		*ret_character = (uint32_t)(0x10000 + (unit - 0xd800) * 0x400 + (low - 0xdc00));
+		return 2 * UNICODE_ESCAPE_CHARS;
+	}
+	*ret_character = (uint32_t)unit;
+	return unit >= 0 ? UNICODE_ESCAPE_CHARS : 0;
+}
+
 /* Returns the length of the escape. */
 static int32_t put_escaped(struct buf *out, struct str text, int32_t at)
 {
-	int32_t unit = read_unit(text, at), low = unit < 0 ? -1 : read_unit(text, at + UNICODE_ESCAPE_CHARS);
+	uint32_t character;
+	int32_t len = json_text_read_unicode_escape((struct str){ text.p + at, text.len - at }, &character);
 
-	if (unit >= 0xd800 && unit < 0xdc00 && low >= 0xdc00 && low < 0xe000) {
-		put_utf8(out, (uint32_t)(0x10000 + (unit - 0xd800) * 0x400 + (low - 0xdc00)));
-		return 2 * UNICODE_ESCAPE_CHARS;
-	}
-	if (unit >= 0) {
-		put_utf8(out, (uint32_t)unit);
-		return UNICODE_ESCAPE_CHARS;
+	if (len > 0) {
+		put_utf8(out, character);
+		return len;
 	}
 	if (text.p[at + 1] != '/')
 		buf_u8(out, '\\');

@@ -17,10 +17,11 @@ src_schema_libformats_a_SOURCES = %D%/helper/format.c %D%/helper/format.h %D%/he
 	%D%/helper/registry_requests.c %D%/helper/registry_requests.h %D%/helper/compat.c %D%/helper/compat.h \
 	%D%/helper/source_text.c %D%/helper/source_text.h %D%/helper/avro_rules.c %D%/helper/avro_text.c \
 	%D%/helper/avro_compat.c %D%/helper/json_in.h %D%/helper/json_store.c %D%/helper/json_compat.c \
-	%D%/helper/json_compat.h %D%/helper/json_compat_keywords.c
+	%D%/helper/json_compat.h %D%/helper/json_compat_keywords.c %D%/helper/json_scan.c %D%/helper/json_scan.h
 if HAVE_PROTOBUF
 src_schema_libformats_a_SOURCES += %D%/helper/protobuf.cc %D%/helper/protobuf_imports.c %D%/helper/protobuf_imports.h \
-	%D%/helper/protobuf_values.cc %D%/helper/protobuf_values.hh %D%/helper/protobuf_rows.cc %D%/helper/protobuf_rows.hh \
+	%D%/helper/protobuf_json.hh %D%/helper/protobuf_layout.cc %D%/helper/protobuf_encode.cc \
+	%D%/helper/protobuf_print.cc %D%/helper/protobuf_place.hh %D%/helper/protobuf_rows.cc %D%/helper/protobuf_rows.hh \
 	%D%/helper/protobuf_files.cc %D%/helper/protobuf_files.hh %D%/helper/protobuf_text.cc \
 	%D%/helper/protobuf_compat.cc %D%/helper/protobuf_indexes.cc %D%/helper/protobuf_indexes.hh
 else

@@ -1,5 +1,4 @@
 /* avro_decode.c - Avro's binary encoding to JSON. */
-#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -79,7 +78,6 @@ static bool print_integer(struct conversion *c, const struct type *type)
 
 static bool print_real(struct conversion *c, bool is_float)
 {
-	char text[DECIMAL_REAL_BYTES];
 	struct bytes bytes;
 	uint64_t bits = 0;
 	double number;
@@ -91,15 +89,7 @@ static bool print_real(struct conversion *c, bool is_float)
 		bits = bits << 8 | bytes.p[i];
 	memcpy(&number, &bits, sizeof number);
 	memcpy(&small, &(uint32_t){ (uint32_t)bits }, sizeof small);
-	number = is_float ? small : number;
-	if (!isfinite(number)) {
-		put(c, isnan(number) ? "\"NaN\"" : number > 0 ? "\"Infinity\"" :
-								"\"-Infinity\"");
-		return true;
-	}
-	decimal_format_real(number, is_float, text);
-	put(c, text);
-	put(c, strpbrk(text, ".e") ? "" : ".0");
+	format_put_real(c, is_float ? small : number, is_float, ".0");
 	return true;
 }
 

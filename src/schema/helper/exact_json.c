@@ -8,57 +8,124 @@
 
 #include "base/mem.h"
 #include "schema/decimal.h"
+#include "schema/helper/json_scan.h"
 #include "schema/json_text.h"
 
 static struct buf numbers = { .max = SIZE_MAX / 4 };	/* each ends with a 0 */
 
-static void replace_numbers(struct str text, struct buf *out)
-{
-	const char *copied = text.p;
-	char place[24];
+struct builder {
+	bool rejects_duplicates;
+	struct buf scratch;
+};
 
-	for (struct str token; (token = json_text_take_token(&text)).len > 0;) {
-		if (!json_text_is_number(token))
-			continue;
-		buf_put(out, copied, (size_t)(token.p - copied));
-		buf_put(out, place, (size_t)snprintf(place, sizeof place, "%zu", numbers.len));
-		buf_put_str(&numbers, token);
-		buf_u8(&numbers, '\0');
-		copied = text.p;
-	}
-	buf_put(out, copied, (size_t)(text.p - copied));
+static json_t *build_number(const struct json_node *node)
+{
+	json_t *place = json_integer((json_int_t)numbers.len);
+
+	buf_put(&numbers, node->text, node->len);
+	buf_u8(&numbers, '\0');
+	return place;
 }
 
-/* jansson overlooks a NUL after a number. replace_numbers() has left that number, which is no place in `numbers`. */
-static bool refuses_nul(struct str text, json_error_t *error)
+static json_t *build_string(struct builder *b, const struct json_node *node)
 {
+	const struct json_chars text = json_node_read(node, &b->scratch);
+
+	return json_stringn_nocheck(text.p, text.len);
+}
+
+/* NOLINTBEGIN(misc-no-recursion): at most JSON_SCAN_DEPTH_MAX deep */
+
+static json_t *build(struct builder *b, const struct json_node *node);
+
+static bool add_member(struct builder *b, json_t *object, const struct json_node *name)
+{
+	json_t *key = build_string(b, name);
+	const char *text = json_string_value(key);
+	bool is_refused = b->rejects_duplicates && json_object_get(object, text);
+	bool is_added = !is_refused && json_object_set_new_nocheck(object, text, build(b, name + 1)) == 0;
+
+	json_decref(key);
+	return is_added;
+}
+
+static json_t *build_object(struct builder *b, const struct json_node *node)
+{
+	json_t *object = json_object();
+
+	json_node_each_name(node, name)
+		if (!add_member(b, object, name)) {
+			json_decref(object);
+			return NULL;
+		}
+	return object;
+}
+
+static json_t *build_array(struct builder *b, const struct json_node *node)
+{
+	json_t *array = json_array();
+
+	json_node_each_element(node, element)
+		if (json_array_append_new(array, build(b, element)) != 0) {
+			json_decref(array);
+			return NULL;
+		}
+	return array;
+}
+
+/* NULL: a name is repeated. */
+static json_t *build(struct builder *b, const struct json_node *node)
+{
+	switch (node->text[0]) {
+	case '{':
+		return build_object(b, node);
+	case '[':
+		return build_array(b, node);
+	case '"':
+		return build_string(b, node);
+	case 't':
+		return json_true();
+	case 'f':
+		return json_false();
+	case 'n':
+		return json_null();
+	default:
+		return build_number(node);
+	}
+}
+
+/* NOLINTEND(misc-no-recursion) */
+
+void exact_json_explain(struct str text, size_t flags, json_error_t *error)
+{
+	text = text.len > 0 ? text : STR("");
 	const char *nul = memchr(text.p, '\0', (size_t)text.len);
 
-	if (!nul || !error)
-		return nul != NULL;
+	flags |= JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL;
+	if (!nul) {
+		json_decref(json_loadb(text.p, (size_t)text.len, flags, error));
+		return;
+	}
+	/* jansson overlooks one after a number. */
 	*error = (json_error_t){ .line = 1, .position = (int)(nul - text.p), .text = "unexpected NUL byte" };
 	for (const char *at = text.p; at < nul; at++) {
 		error->line += *at == '\n';
 		error->column = *at == '\n' ? 0 : error->column + 1;
 	}
-	return true;
 }
 
 json_t *exact_json_parse(struct str text, size_t flags, json_error_t *error)
 {
-	struct buf replaced;
+	struct builder b = { .rejects_duplicates = flags & JSON_REJECT_DUPLICATES };
+	struct json_nodes nodes = { 0 };
 
-	flags |= JSON_DECODE_ANY | JSON_ALLOW_NUL;
-	text = text.len > 0 ? text : STR("");
-	if (refuses_nul(text, error))
-		return NULL;
-	buf_init(&replaced, SIZE_MAX / 4);
-	replace_numbers(text, &replaced);
-	json_t *value = json_loadb(replaced.len > 0 ? (const char *)replaced.p : "", replaced.len, flags, error);
+	buf_init(&b.scratch, SIZE_MAX / 4);
+	json_t *value = text.len > 0 && json_scan(text.p, (size_t)text.len, &nodes) ? build(&b, nodes.v) : NULL;
 
-	buf_release(&replaced);
-	if (!value)			/* for a message that quotes what was typed */
-		json_decref(json_loadb(text.p, (size_t)text.len, flags | JSON_DECODE_INT_AS_REAL, error));
+	buf_release(&b.scratch);
+	mem_free(nodes.v);
+	if (!value && error)
+		exact_json_explain(text, flags, error);
 	return value;
 }
 

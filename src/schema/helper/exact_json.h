@@ -15,8 +15,10 @@
 struct decimal;
 struct str;				/* its header is not for C++ */
 
-/* A new value, or NULL. The flags are jansson's. */
+/* A new value, or NULL. The flags are 0 or JSON_REJECT_DUPLICATES. error may be NULL. */
 json_t *exact_json_parse(struct str text, size_t flags, json_error_t *error);
+/* Says why a text is refused, here or by json_scan(). */
+void exact_json_explain(struct str text, size_t flags, json_error_t *error);
 void exact_json_append(const json_t *value, struct buf *out);
 /* The same with sorted members, and one spelling for each number. Equal values give equal texts. */
 void exact_json_append_canonical(const json_t *value, struct buf *out);

@@ -4,20 +4,24 @@
 #include "schema/helper/format.h"
 
 #include <float.h>
+#include <inttypes.h>
 #include <math.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <zlib.h>
 
+#include "base/minmax.h"
 #include "base/strings.h"
 #include "base/text_file.h"
+#include "base/utf8.h"
 #include "base/vector.h"
 #include "schema/decimal.h"
 #include "schema/frame.h"
 #include "schema/helper/registry_requests.h"
 #include "schema/helper/shape.h"
 #include "schema/helper/source_text.h"
+#include "schema/json_text.h"
 
 #define PATH_BYTES_MAX 200
 #define INFLATE_PIECE_BYTES 4096
@@ -111,6 +115,16 @@ json_t *format_parse_input(struct conversion *c)
 	return value;
 }
 
+bool format_scan_input(struct conversion *c, struct json_nodes *ret)
+{
+	json_error_t error;
+
+	if (json_scan((const char *)c->in, c->in_len, ret))
+		return true;
+	exact_json_explain((struct str){ (const char *)c->in, (int32_t)c->in_len }, 0, &error);
+	return format_fail(c, "it is not JSON: %s", error.text);
+}
+
 json_t *format_parse_text(struct conversion *c, const char *text, size_t len)
 {
 	struct str rest = { text, (int32_t)len };
@@ -167,22 +181,57 @@ bool format_read_real(struct conversion *c, const char *text, bool is_float, dou
 	return format_fail(c, "a %s cannot hold %.100s; the nearest is %s", type, text, nearest);
 }
 
-bool format_check_real(struct conversion *c, const char *text, bool is_float)
+bool format_is_number(struct json_chars text)
 {
 	struct decimal number;
-	double real;
 
-	return !decimal_parse(str_of(text), &number) || format_read_real(c, text, is_float, &real);
+	return decimal_parse((struct str){ text.p, (int32_t)text.len }, &number);
 }
 
-/* With a point or an exponent, it is read as a double first. */
-bool format_check_integer(struct conversion *c, const char *text)
+bool format_read_integer(struct conversion *c, struct json_chars text, uint64_t most_negative, uint64_t most,
+			 uint64_t *ret)
 {
+	int shown = (int)min(text.len, (size_t)100);
+	bool is_plain = true;
+	unsigned __int128 magnitude = 0;
 	struct decimal number;
 
-	return !decimal_parse(str_of(text), &number) || !strpbrk(text, ".eE") ||
-	       (decimal_is_whole(&number) && number.exponent <= DBL_DIG) ||
-	       format_fail(c, "%.100s must be written as an integer", text);
+	must(decimal_parse((struct str){ text.p, (int32_t)text.len }, &number));
+	for (size_t i = 1; i < text.len; i++)
+		is_plain &= text.p[i] >= '0' && text.p[i] <= '9';
+	/* With a point or an exponent it has probably been a double, which has rounded it. */
+	if (!is_plain && (!decimal_is_whole(&number) || number.exponent > DBL_DIG))
+		return format_fail(c, "%.*s must be written as an integer", shown, text.p);
+	for (int64_t i = 0; i < number.exponent && magnitude <= UINT64_MAX; i++)
+		magnitude = magnitude * 10 + decimal_get_digit(&number, i);
+	if (magnitude > (number.is_negative ? most_negative : most))
+		return format_fail(c, "%.*s is not between %s%" PRIu64 " and %" PRIu64, shown, text.p,
+				   most_negative > 0 ? "-" : "", most_negative, most);
+	*ret = number.is_negative ? -(uint64_t)magnitude : (uint64_t)magnitude;
+	return true;
+}
+
+bool format_put_string(struct conversion *c, const char *text, size_t len)
+{
+	if (!utf8_is_valid((struct str){ text, (int32_t)len }))
+		return format_fail(c, "a string is not UTF-8");
+	json_text_put_string(c->out, (struct str){ text, (int32_t)len });
+	return true;
+}
+
+void format_put_real(struct conversion *c, double number, bool is_float, const char *after_whole)
+{
+	char text[DECIMAL_REAL_BYTES];
+
+	if (isnan(number)) {
+		buf_put_str(c->out, STR("\"NaN\""));
+	} else if (isinf(number)) {
+		buf_put_str(c->out, number > 0 ? STR("\"Infinity\"") : STR("\"-Infinity\""));
+	} else {
+		decimal_format_real(number, is_float, text);
+		buf_put_str(c->out, str_of(text));
+		buf_put_str(c->out, str_of(strpbrk(text, ".e") ? "" : after_whole));
+	}
 }
 
 const struct format *format_find(struct conversion *c, const json_t *definition)

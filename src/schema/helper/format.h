@@ -12,6 +12,7 @@
 
 #include "base/buf.h"
 #include "schema/helper/exact_json.h"
+#include "schema/helper/json_scan.h"
 #include "schema/protocol.h"
 
 #define FORMAT_DEPTH_MAX 200		/* of nested values and types */
@@ -95,6 +96,8 @@ void format_enter(struct conversion *c, const char *name, size_t len_or_index);
 void format_leave(struct conversion *c);
 /* The input as a new value, or NULL. A member that is given twice is refused, since one of its values would be lost. */
 json_t *format_parse_input(struct conversion *c);
+/* json_scan() of the input. */
+bool format_scan_input(struct conversion *c, struct json_nodes *ret);
 /* A schema's text as a new value, or NULL. */
 json_t *format_parse_schema(struct conversion *c, const json_t *holder);
 json_t *format_parse_text(struct conversion *c, const char *text, size_t len);
@@ -104,8 +107,14 @@ bool format_is_listed(const char *name, const char *list);
 const char *format_describe_type(const json_t *value);
 /* decimal_to_real(), which fails the conversion if digits would be lost. */
 bool format_read_real(struct conversion *c, const char *text, bool is_float, double *ret);
-/* For a text that libprotobuf converts to such a number. It fails only if that would round it. */
-bool format_check_real(struct conversion *c, const char *text, bool is_float);
-bool format_check_integer(struct conversion *c, const char *text);
+/* As decimal_parse() reads them. */
+bool format_is_number(struct json_chars text);
+/* For such a text. It must be whole, and from -most_negative to most. A negative result is in two's complement. */
+bool format_read_integer(struct conversion *c, struct json_chars text, uint64_t most_negative, uint64_t most,
+			 uint64_t *ret);
+/* Appends a JSON string. Fails unless the text is UTF-8. */
+bool format_put_string(struct conversion *c, const char *text, size_t len);
+/* Appends a number, with `after_whole` if it looks like an integer. One that is not finite becomes a string. */
+void format_put_real(struct conversion *c, double number, bool is_float, const char *after_whole);
 
 #endif

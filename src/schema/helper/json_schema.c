@@ -330,13 +330,9 @@ static struct str get_input(const struct conversion *c)
 /* In both directions, numbers and escapes stay as they are written. */
 static bool decode_json(void *documents, struct conversion *c)
 {
-	json_error_t error;
-	json_t *value = exact_json_parse(get_input(c), 0, &error);
-
 	(void)documents;
-	if (!value)
-		return format_fail(c, "it is not JSON: %s", error.text);
-	json_decref(value);
+	if (!format_scan_input(c, NULL))
+		return false;
 	json_text_compact(get_input(c), c->out);
 	return true;
 }

@@ -1,20 +1,15 @@
-/* protobuf.cc - Protobuf to its canonical JSON and back, by libprotobuf, which has no interface for C. */
+/* protobuf.cc - Protobuf's schemas and the messages that records name, by libprotobuf, which has no interface for C. */
 #include <google/protobuf/descriptor.pb.h>
 #include <google/protobuf/dynamic_message.h>
 #include <google/protobuf/io/zero_copy_stream_impl_lite.h>
-#include <google/protobuf/util/json_util.h>
 
 #include <algorithm>
-#include <map>
+#include <memory>
 
 #include "schema/helper/protobuf_files.hh"
 #include "schema/helper/protobuf_indexes.hh"
+#include "schema/helper/protobuf_json.hh"
 #include "schema/helper/protobuf_rows.hh"
-#include "schema/helper/protobuf_values.hh"
-
-#if HAS_ABSEIL
-#include <google/protobuf/util/type_resolver_util.h>
-#endif
 
 namespace {
 
@@ -25,7 +20,6 @@ struct parsed_proto : protobuf_types {
 	protobuf_positions positions;
 	const pb::Descriptor *chosen = nullptr;		/* null: the file has no message */
 	std::vector<const pb::Descriptor *> by_name;	/* the file's messages, also nested ones, as Glue counts them */
-	std::map<const pb::FileDescriptor *, bool> proto3_files;	/* the results of is_proto3() */
 };
 
 const pb::Descriptor *find_message(const parsed_proto *parsed, const std::string &name)
@@ -59,8 +53,7 @@ void *load_protobuf(json_t *definition, struct conversion *c)
 	protobuf_source source;
 
 	parsed->file = protobuf_add_definition(&parsed->pool, definition, c, &source);
-	if (!parsed->file ||
-	    !protobuf_add_file(&parsed->pool, PROTOBUF_WRAPPER_FILE, PROTOBUF_WRAPPER_TEXT, c, nullptr))
+	if (!parsed->file)
 		return nullptr;
 	parsed->positions = { parsed->file, source.is_descriptor || source.spells_out_maps };
 	parsed->by_name = sort_messages(parsed->file);
@@ -70,20 +63,16 @@ void *load_protobuf(json_t *definition, struct conversion *c)
 	return parsed->chosen ? parsed.release() : nullptr;
 }
 
-/* JSON has no form for them. Encoding refuses the member that says so, and so cannot drop them unnoticed. */
-size_t remove_unknown_fields(pb::Message *message)
-{
-	size_t before = message->ByteSizeLong();
-
-	message->DiscardUnknownFields();
-	return before - message->ByteSizeLong();
-}
-
 bool fits_exactly(parsed_proto *parsed, const pb::Descriptor *type, const struct conversion *c)
 {
 	std::unique_ptr<pb::Message> message(parsed->factory.GetPrototype(type)->New());
 
-	return message->ParseFromArray(c->in, static_cast<int>(c->in_len)) && remove_unknown_fields(message.get()) == 0;
+	if (!message->ParseFromArray(c->in, static_cast<int>(c->in_len)))
+		return false;
+	size_t with_unknown_fields = message->ByteSizeLong();
+
+	message->DiscardUnknownFields();
+	return message->ByteSizeLong() == with_unknown_fields;
 }
 
 /* Of the messages that a record's indexes can name. The data follows in the input, unless that has JSON. */
@@ -130,90 +119,6 @@ const pb::Descriptor *take_type(parsed_proto *parsed, struct conversion *c)
 	return choose_candidate(parsed, candidates, c);
 }
 
-/* Newer releases tell a file's syntax only in a copy of the file. */
-bool is_proto3(parsed_proto *parsed, const pb::FileDescriptor *file)
-{
-	if (parsed->proto3_files.count(file) == 0) {
-		pb::FileDescriptorProto copy;
-
-		file->CopyTo(&copy);
-		parsed->proto3_files[file] = copy.syntax() == "proto3";
-	}
-	return parsed->proto3_files[file];
-}
-
-#if HAS_ABSEIL
-/* Left to themselves, these releases look for the type inside an Any only among Google's own. */
-#define TYPE_HOST "type.googleapis.com"
-
-std::unique_ptr<pb::util::TypeResolver> make_resolver(const pb::Message &message)
-{
-	return std::unique_ptr<pb::util::TypeResolver>(
-		pb::util::NewTypeResolverForDescriptorPool(TYPE_HOST, message.GetDescriptor()->file()->pool()));
-}
-
-absl::Status print_json(const pb::Message &message, std::string *json, const pb::util::JsonPrintOptions &options)
-{
-	const std::string url = TYPE_HOST "/" + std::string(message.GetTypeName());
-
-	return pb::util::BinaryToJsonString(make_resolver(message).get(), url, message.SerializePartialAsString(), json,
-					    options);
-}
-
-absl::Status parse_json(const std::string &json, pb::Message *message)
-{
-	const std::string url = TYPE_HOST "/" + std::string(message->GetTypeName());
-	std::string binary;
-	const absl::Status status = pb::util::JsonToBinaryString(make_resolver(*message).get(), url, json, &binary);
-
-	if (status.ok() && !message->ParseFromString(binary))
-		return absl::InvalidArgumentError("a required field is missing");
-	return status;
-}
-#else
-#define print_json pb::util::MessageToJsonString
-#define parse_json pb::util::JsonStringToMessage
-#endif
-
-template <typename status_type>
-bool finish(struct conversion *c, const status_type &status, const std::string &result)
-{
-	const std::string message(status.message());
-
-	if (!status.ok())
-		return format_fail(c, "%s", message.substr(0, message.find('\n')).c_str() + strspn(message.c_str(), ": "));
-	if (!result.empty())
-		buf_put(c->out, result.data(), result.size());
-	return true;
-}
-
-bool print_message(parsed_proto *parsed, pb::Message *message, struct conversion *c)
-{
-	const pb::Descriptor *type = message->GetDescriptor();
-	pb::util::JsonPrintOptions options;
-	std::string json;
-
-	options.preserve_proto_field_names = true;
-	/* In proto2, that would invent values for fields that are absent. */
-#if GOOGLE_PROTOBUF_VERSION >= 5026000
-	options.always_print_fields_with_no_presence = is_proto3(parsed, type->file());
-#else
-	options.always_print_primitive_fields = is_proto3(parsed, type->file());
-#endif
-	size_t unknown_bytes = remove_unknown_fields(message);
-	bool is_wrapped = protobuf_wrap_unknown(parsed, message);
-	const auto status = print_json(*message, &json, options);
-
-	if (json.find(SOURCE_TEXT_TWIN) != std::string::npos)
-		json = protobuf_reveal_names(json);
-	if (is_wrapped)
-		protobuf_unwrap_json(&json);
-	if (unknown_bytes > 0 && !json.empty() && json.back() == '}')
-		json.insert(json.size() - 1, (json.size() > 2 ? "," : "") + std::string("\"@unknown_bytes\":") +
-						     std::to_string(unknown_bytes));
-	return finish(c, status, json);
-}
-
 std::unique_ptr<pb::Message> parse_message(parsed_proto *parsed, const pb::Descriptor *type, struct conversion *c)
 {
 	pb::io::CodedInputStream input(c->in, static_cast<int>(c->in_len));
@@ -231,7 +136,7 @@ bool decode_protobuf(void *schema, struct conversion *c)
 	const pb::Descriptor *type = take_type(parsed, c);
 	const auto message = type ? parse_message(parsed, type, c) : nullptr;
 
-	return message && print_message(parsed, message.get(), c);
+	return message && protobuf_print_json(parsed, *message, c);
 }
 
 /* Variant 0 is the chosen message, and the others count from 1 in by_name. */
@@ -262,7 +167,7 @@ bool write_protobuf_row(void *schema, const struct shape *root, struct conversio
 {
 	auto *parsed = static_cast<parsed_proto *>(schema);
 	const auto message = parse_message(parsed, static_cast<const pb::Descriptor *>(root->detail), c);
-	const auto print = [=](pb::Message *part) { return print_message(parsed, part, c); };
+	const auto print = [=](pb::Message *part) { return protobuf_print_json(parsed, *part, c); };
 
 	return message && protobuf_write_row(*message, root, print, c);
 }
@@ -312,35 +217,12 @@ const pb::Descriptor *begin_message(parsed_proto *parsed, struct conversion *c)
 	return parsed->chosen;
 }
 
-/* It is parsed here first also because libprotobuf takes more than JSON. */
-bool read_input(parsed_proto *parsed, const pb::Descriptor *type, struct conversion *c, std::string *ret)
-{
-	json_t *json = format_parse_input(c);
-	bool is_valid = json && protobuf_prepare_json(parsed, type, json, c);
-	struct buf text;
-
-	buf_init(&text, SIZE_MAX / 4);
-	if (is_valid)
-		exact_json_append(json, &text);
-	ret->assign(text.len > 0 ? reinterpret_cast<const char *>(text.p) : "", text.len);
-	buf_release(&text);
-	json_decref(json);
-	return is_valid;
-}
-
 bool encode_protobuf(void *schema, struct conversion *c)
 {
 	auto *parsed = static_cast<parsed_proto *>(schema);
 	const pb::Descriptor *type = begin_message(parsed, c);
-	std::string json;
 
-	if (!type || !read_input(parsed, type, c, &json))
-		return false;
-	std::unique_ptr<pb::Message> message(parsed->factory.GetPrototype(type)->New());
-	const auto status = parse_json(json, message.get());
-
-	protobuf_unwrap_unknown(parsed, message.get());
-	return finish(c, status, message->SerializePartialAsString());
+	return type && protobuf_encode_json(parsed, type, c);
 }
 
 } // namespace

@@ -9,6 +9,8 @@
 #include <vector>
 
 #include "schema/helper/protobuf_files.hh"
+#include "schema/helper/protobuf_json.hh"
+#include "schema/helper/protobuf_place.hh"
 
 extern "C" {
 #include "base/mem.h"
@@ -20,11 +22,11 @@ namespace {
 
 namespace pb = google::protobuf;
 using field_type = pb::FieldDescriptor;
+using place = protobuf_place;
 
 enum rule { READ_PLAIN, READ_WRAPPER, READ_DECIMAL };
 
 constexpr int UINT64_DIGITS = 20;
-constexpr int64_t SECONDS_MIN = -62135596800, SECONDS_MAX = 253402300799;
 
 /* ---- the columns ---- */
 
@@ -133,16 +135,6 @@ struct writer {
 	const protobuf_printer &print;
 };
 
-struct place {				/* of a value */
-	const pb::Message &message;
-	const field_type *field;
-	int index;			/* in a repeated field; otherwise -1 */
-};
-
-#define GET(at, type) \
-	((at).index < 0 ? (at).message.GetReflection()->Get##type((at).message, (at).field) : \
-			  (at).message.GetReflection()->GetRepeated##type((at).message, (at).field, (at).index))
-
 template <typename number_type>
 bool put_number(struct conversion *c, number_type number)
 {
@@ -152,7 +144,7 @@ bool put_number(struct conversion *c, number_type number)
 /* A number that the schema does not name is written as its digits. */
 bool write_enum(struct conversion *c, const place &at)
 {
-	int number = GET(at, EnumValue);
+	int number = PROTOBUF_GET(at, EnumValue);
 	const pb::EnumValueDescriptor *value = at.field->enum_type()->FindValueByNumber(number);
 	const std::string name = value ? std::string(value->name()) : std::to_string(number);
 
@@ -170,23 +162,23 @@ bool write_scalar(struct conversion *c, const struct shape *shape, const place &
 {
 	switch (at.field->cpp_type()) {
 	case field_type::CPPTYPE_BOOL:
-		return put_number<uint8_t>(c, GET(at, Bool));
+		return put_number<uint8_t>(c, PROTOBUF_GET(at, Bool));
 	case field_type::CPPTYPE_INT32:
-		return put_number<int32_t>(c, GET(at, Int32));
+		return put_number<int32_t>(c, PROTOBUF_GET(at, Int32));
 	case field_type::CPPTYPE_UINT32:
-		return put_number<int64_t>(c, GET(at, UInt32));
+		return put_number<int64_t>(c, PROTOBUF_GET(at, UInt32));
 	case field_type::CPPTYPE_INT64:
-		return put_number<int64_t>(c, GET(at, Int64));
+		return put_number<int64_t>(c, PROTOBUF_GET(at, Int64));
 	case field_type::CPPTYPE_UINT64:
-		return shape_put_decimal(c, shape, GET(at, UInt64));
+		return shape_put_decimal(c, shape, PROTOBUF_GET(at, UInt64));
 	case field_type::CPPTYPE_FLOAT:
-		return put_number<float>(c, GET(at, Float));
+		return put_number<float>(c, PROTOBUF_GET(at, Float));
 	case field_type::CPPTYPE_DOUBLE:
-		return put_number<double>(c, GET(at, Double));
+		return put_number<double>(c, PROTOBUF_GET(at, Double));
 	case field_type::CPPTYPE_ENUM:
 		return write_enum(c, at);
 	default:
-		return write_string(c, shape, GET(at, String));
+		return write_string(c, shape, PROTOBUF_GET(at, String));
 	}
 }
 
@@ -197,10 +189,10 @@ place get_field(const pb::Message &message, int index)
 
 bool write_timestamp(struct conversion *c, const struct shape *shape, const pb::Message &message)
 {
-	int64_t seconds = GET(get_field(message, 0), Int64);
-	int32_t nanos = GET(get_field(message, 1), Int32);
+	int64_t seconds = PROTOBUF_GET(get_field(message, 0), Int64);
+	int32_t nanos = PROTOBUF_GET(get_field(message, 1), Int32);
 
-	if (seconds < SECONDS_MIN || seconds > SECONDS_MAX || nanos < 0 || nanos > 999999999)
+	if (!protobuf_is_timestamp(seconds, nanos))
 		return shape_fail(c, shape, "a Timestamp is outside of its range");
 	return shape_put_time(c, shape, seconds * 1000000 + nanos / 1000, nanos % 1000);
 }
@@ -208,10 +200,10 @@ bool write_timestamp(struct conversion *c, const struct shape *shape, const pb::
 /* Each value has a scale of its own, so no decimal column could hold them all. */
 bool write_decimal(struct conversion *c, const struct shape *shape, const pb::Message &message)
 {
-	const std::string unscaled = GET(get_field(message, 0), String);
+	const std::string unscaled = PROTOBUF_GET(get_field(message, 0), String);
 
 	return shape_put_decimal_text(c, shape, unscaled.empty() ? "" : unscaled.data(),
-				      unscaled.empty() ? 1 : unscaled.size(), GET(get_field(message, 2), Int32));
+				      unscaled.empty() ? 1 : unscaled.size(), PROTOBUF_GET(get_field(message, 2), Int32));
 }
 
 bool write_json(const writer &w, const struct shape *shape, const pb::Message &message)
@@ -267,7 +259,9 @@ bool write_message(const writer &w, const struct shape *shape, const pb::Message
 
 bool write_value(const writer &w, const struct shape *shape, const place &at)
 {
-	return at.field->message_type() ? write_message(w, shape, GET(at, Message)) : write_scalar(w.c, shape, at);
+	if (at.field->message_type())
+		return write_message(w, shape, PROTOBUF_GET(at, Message));
+	return write_scalar(w.c, shape, at);
 }
 
 bool write_entry(const writer &w, const struct shape *map, const pb::Message &entry)
@@ -283,7 +277,8 @@ bool write_repeated(const writer &w, const struct shape *shape, const pb::Messag
 	for (int i = 0; i < count; i++) {
 		const place at = { message, field, i };
 
-		if (!(field->is_map() ? write_entry(w, shape, GET(at, Message)) : write_value(w, shape->parts[0], at)))
+		if (!(field->is_map() ? write_entry(w, shape, PROTOBUF_GET(at, Message)) :
+					write_value(w, shape->parts[0], at)))
 			return false;
 	}
 	if (field->is_map())

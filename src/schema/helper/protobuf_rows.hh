@@ -11,7 +11,7 @@ extern "C" {
 #include "schema/helper/shape.h"
 }
 
-/* Appends a message's JSON to the conversion's output. It may change the message. */
+/* Appends a message's JSON to the conversion's output. */
 using protobuf_printer = std::function<bool(google::protobuf::Message *)>;
 
 /* The detail of the result is the type. */

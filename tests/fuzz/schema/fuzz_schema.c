@@ -23,8 +23,13 @@ static const struct {
 		  "\"type\":{\"type\":\"bytes\",\"logicalType\":\"decimal\",\"precision\":300,\"scale\":2}},"
 		  "{\"name\":\"t\",\"type\":{\"type\":\"long\",\"logicalType\":\"timestamp-micros\"}},"
 		  "{\"name\":\"u\",\"type\":[\"null\",\"string\",\"float\",{\"type\":\"array\",\"items\":\"R\"}]}]}" },
-	{ "PROTOBUF", "syntax = \"proto3\"; import \"google/protobuf/any.proto\"; message M { string s = 1; "
-		      "repeated sint64 n = 2; M m = 3; bytes b = 4; google.protobuf.Any a = 5; float f = 6; }" },
+	{ "PROTOBUF", "syntax = \"proto3\"; import 'google/protobuf/any.proto'; "
+		      "import 'google/protobuf/struct.proto'; import 'google/protobuf/timestamp.proto'; "
+		      "import 'google/protobuf/duration.proto'; import 'google/protobuf/field_mask.proto'; "
+		      "message M { string s = 1; repeated sint64 n = 2; M m = 3; bytes b = 4; "
+		      "google.protobuf.Any a = 5; float f = 6; map<int32, M> p = 7; "
+		      "oneof o { google.protobuf.Value v = 8; google.protobuf.Timestamp t = 9; "
+		      "google.protobuf.Duration d = 10; google.protobuf.FieldMask k = 11; } }" },
 	{ "JSON", "{\"properties\":{\"d\":{\"pattern\":\"^-?[0-9.]+$\"},\"u\":{\"$ref\":\"#\"}},\"maxItems\":3}" },
 };
 
@@ -156,6 +161,32 @@ static void scan_text(struct str text, struct buf *out)
 			must(decimal_parse(token, &number) && decimal_compare(&number, &number) == 0);
 }
 
+/* Unless a number is too large for jansson, both take the same texts, and find the same values in them. */
+static void compare_with_jansson(struct str text, size_t flags, struct buf *out)
+{
+	const size_t reading = JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, mark = exact_json_mark();
+	json_error_t error;
+
+	if (text.len == 0 || memchr(text.p, 0, (size_t)text.len))
+		return;
+	json_t *theirs = json_loadb(text.p, (size_t)text.len, flags | reading, &error);
+	json_t *ours = exact_json_parse(text, flags, NULL);
+
+	must(!theirs == !ours || (!theirs && json_error_code(&error) == json_error_numeric_overflow));
+	must(flags != 0 || json_scan(text.p, (size_t)text.len, NULL) == (ours != NULL));
+	if (theirs) {
+		buf_reset(out);
+		exact_json_append(ours, out);
+		json_t *again = json_loadb((const char *)out->p, out->len, reading, NULL);
+
+		must(json_equal(theirs, again));
+		json_decref(again);
+	}
+	json_decref(theirs);
+	json_decref(ours);
+	exact_json_release(mark);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
 	static struct loaded_schema fixed[SCHEMAS];
@@ -180,6 +211,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	parse_time(p, n);
 	convert_primitives((struct bytes){ p, (int32_t)n }, out);
 	scan_text((struct str){ (const char *)p, (int32_t)n }, out);
+	compare_with_jansson((struct str){ (const char *)p, (int32_t)n }, 0, out);
+	compare_with_jansson((struct str){ (const char *)p, (int32_t)n }, JSON_REJECT_DUPLICATES, out);
 	for (int i = 0; i < 4; i++)
 		buf_release(&out[i]);
 	return 0;

@@ -1,4 +1,4 @@
-"""moldau-schema, asked directly for the registry's two operations. src/schema/protocol.h describes them."""
+"""moldau-schema, asked directly. src/schema/protocol.h describes the operations."""
 import json
 import os
 import socket
@@ -8,7 +8,7 @@ from typing import Any
 
 from harness.cluster import BUILD
 
-SCHEMA_PARSE, SCHEMA_CHECK = 15, 16
+SCHEMA_LOAD, SCHEMA_DECODE, SCHEMA_ENCODE, SCHEMA_PARSE, SCHEMA_CHECK = 0, 1, 3, 15, 16
 
 
 class Refused(Exception):
@@ -39,16 +39,28 @@ class SchemaProcess:
         self.socket.close()
         self.process.wait()
 
-    def request(self, operation: int, body: dict[str, Any]) -> str:
-        payload = json.dumps(body).encode()
+    def exchange(self, operation: int, payload: bytes) -> bytes:
         self.socket.sendall(struct.pack(">BBI", operation, 0, len(payload)) + payload)
         header = self.responses.read(5)
         assert header, f"moldau-schema has ended with status {self.process.wait()} on {payload[:2000]!r}"
         is_done, length = struct.unpack(">BI", header)
-        result = self.responses.read(length).decode()
+        result = self.responses.read(length)
         if not is_done:
-            raise Refused(result)
+            raise Refused(result.decode())
         return result
+
+    def request(self, operation: int, body: dict[str, Any]) -> str:
+        return self.exchange(operation, json.dumps(body).encode()).decode()
+
+    def load(self, definition: dict[str, Any]) -> "SchemaProcess":
+        self.request(SCHEMA_LOAD, definition)
+        return self
+
+    def encode(self, text: str) -> bytes:
+        return self.exchange(SCHEMA_ENCODE, text.encode())
+
+    def decode(self, data: bytes) -> str:
+        return self.exchange(SCHEMA_DECODE, data).decode()
 
     def parse(self, definition: dict[str, Any], **options: bool) -> str:
         return self.request(SCHEMA_PARSE, {**definition, **options})
