@@ -1,11 +1,18 @@
-"""Requests to a schema registry, for bench/registry and bench/sweep."""
+"""Requests to a schema registry, and its processes, for bench/registry and bench/sweep."""
 import http.client
 import json
 import time
 from collections.abc import Sequence
+from pathlib import Path
 
 START_TIMEOUT_S = 900
 Request = tuple[str, str, str | None]
+
+
+def list_family(pid: int) -> list[int]:
+    """With all descendants. The harness's children() leaves out the launchers of moldau-schema, and so that too."""
+    listed = (word for task in Path(f"/proc/{pid}/task").iterdir() for word in (task / "children").read_text().split())
+    return [pid, *(member for child in listed for member in list_family(int(child)))]
 
 
 def build_registration(n: int) -> Request:
