@@ -11,6 +11,7 @@ EXTRA_DIST += %D%/channel-sink %D%/volumes.py %D%/background_work.py %D%/regress
 dist_noinst_SCRIPTS += %D%/bench %D%/neighbours %D%/mirror %D%/channel %D%/regress %D%/scrape %D%/write-cost %D%/roles
 dist_noinst_SCRIPTS += %D%/hostile %D%/volume %D%/background %D%/compaction
 dist_noinst_SCRIPTS += %D%/registry %D%/sweep
+EXTRA_DIST += %D%/sweep_schemas.py %D%/sweep_serde.py
 EXTRA_DIST += %D%/registry_requests.py %D%/sweep_avro.py %D%/sweep_commands.py %D%/sweep_floors.py %D%/sweep_http.py
 EXTRA_DIST += %D%/sweep_measure.py %D%/sweep_protocol.py %D%/sweep_report.py %D%/regress_features.py
 EXTRA_DIST += %D%/sweep_replicas.py %D%/load_client.py %D%/probe.py
