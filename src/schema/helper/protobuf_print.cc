@@ -1,6 +1,7 @@
 /* protobuf_print.cc - a Protobuf message as JSON. See protobuf_json.hh. */
 #include <google/protobuf/util/field_mask_util.h>
 #include <google/protobuf/util/time_util.h>
+#include <google/protobuf/wire_format.h>
 
 #include <algorithm>
 #include <cstring>
@@ -132,10 +133,8 @@ bool print_value(printer *p, const protobuf_field &field, const pb::Message &mes
 void count_unknown_fields(printer *p, const pb::Message &message)
 {
 	const pb::UnknownFieldSet &unknown = message.GetReflection()->GetUnknownFields(message);
-	std::string bytes;
 
-	if (!unknown.empty() && unknown.SerializeToString(&bytes))
-		p->unknown_bytes += bytes.size();
+	p->unknown_bytes += pb::internal::WireFormat::ComputeUnknownFieldsSize(unknown);
 }
 
 bool print_list(printer *p, const protobuf_field &field, const pb::Message &message)
