@@ -99,7 +99,7 @@ def test_numbers_keep_their_digits_through_produce_and_consume(cluster, registry
     "value, said",
     [
         ('{"l":9007199254740993.0}', "l: 9007199254740993.0 must be written as an integer"),
-        ('{"f":[16777217]}', "f: a float cannot hold 16777217; the nearest is 16777216"),
+        ('{"f":[16777217]}', "f[0]: a float cannot hold 16777217; the nearest is 16777216"),
         ('{"f":["1e-60"]}', "a float cannot hold"),
         ('{"s":{"id":12345678901234567891}}', "s: a double cannot hold"),
         ('{"l":1,"l":2}', "duplicate"),
