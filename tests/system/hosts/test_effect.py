@@ -109,7 +109,6 @@ def test_edits_that_no_daemon_tells_get_a_restart_and_another_version_is_named()
     apply()
     assert not set(hosts[0].daemons()) & set(before[0])
     assert [host.daemons() for host in hosts[1:]] == before[1:]
-    assert "--allow-open-access" in apply("--unset", logins.partition("=")[0], status=1).stderr
 
     version = json.loads(moldau("version", "--output", "json").stdout)["version"]
     other, program = version[:-1] + "x", hosts[2].file("/opt/moldau/bin/moldau")
@@ -122,6 +121,7 @@ def test_edits_that_no_daemon_tells_get_a_restart_and_another_version_is_named()
     program.chmod(0o755)
     result = apply(status=1)
     assert f"host 3 has {other}" in result.stderr and "Restarting" not in result.stdout, result
+    assert "--allow-open-access" in apply("--unset", logins.partition("=")[0], status=1).stderr
     world.check_logs()
 
 
