@@ -132,12 +132,9 @@ static bool has_replica_to_copy(const struct meta *m, int32_t broker)
  */
 static void time_brokers(struct meta *m, uint64_t elapsed_ms)
 {
-	for (struct meta_broker *b = m->brokers; b < array_end(m->brokers, m->brokers_n); b++) {
-		if (b->registered)
-			b->away_ms = 0;
-		else if (elapsed_ms > 0 && has_replica_to_copy(m, b->id))
+	for (struct meta_broker *b = m->brokers; b < array_end(m->brokers, m->brokers_n); b++)
+		if (!b->registered && elapsed_ms > 0 && has_replica_to_copy(m, b->id))
 			b->away_ms += elapsed_ms;
-	}
 }
 
 static void time_voters(struct spare_watch *watch, const struct spare_quorum *quorum, uint64_t elapsed_ms)
@@ -372,10 +369,8 @@ void spare_plan(struct control *x, struct meta *m, const struct spare_quorum *qu
 	uint32_t ops_before = x->ops_n;
 
 	*ret = (struct spare_plan){ .again_ms = 0 };
-	if (!meta_uses_spares(m)) {
+	if (!meta_uses_spares(m))
 		*watch = (struct spare_watch){ .ticked_ms = 0 };
-		time_brokers(m, 0);
-	}
 	if (!meta_uses_spares(m) && !has_spare_setting(m))
 		return;
 	x->m = m;

@@ -581,6 +581,7 @@ static int apply_broker(struct meta *m, int32_t id, const struct meta_change *c)
 	uuid_read(&r, &b->incarnation);
 	b->epoch = c->czxid;
 	b->owner = c->owner;
+	b->away_ms = 0;			/* here, since the controller may not look before the broker is gone again */
 	b->registered = address_read(&r, b) == OK;
 	return b->registered ? OK : E_BAD;
 }

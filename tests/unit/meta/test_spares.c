@@ -468,6 +468,19 @@ Test(spares, restarts_do_not_add_up)
 	cr_assert_eq(w.new_voter, 0);
 }
 
+Test(spares, a_return_between_two_plans_ends_the_absence)
+{
+	open_cluster("d");
+	stop_broker(3);
+	pass(DELAY_MS);
+	start_broker(3, "c", META_SPARE_UNSET);
+	stop_broker(3);
+	pass(DELAY_MS);
+	expect_role(3, BROKER_ACTIVE);
+	pass(4 * SPARE_TICK_MS);
+	expect_role(3, BROKER_REPLACED);
+}
+
 Test(spares, the_time_in_which_all_brokers_are_down_does_not_count)
 {
 	open_cluster("d");
