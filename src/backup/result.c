@@ -3,6 +3,7 @@
 #include "backup/steps.h"
 #include "base/array.h"
 #include "base/minmax.h"
+#include "base/plural.h"
 
 #define ERROR_LASTS_MS 12000		/* longer than the pause after which a leader tries again */
 #define HINT_DOWNLOAD \
@@ -152,8 +153,8 @@ bool restore_release_positions(struct backup_restore *r)
 static bool review_download(struct backup_restore *r, const struct describe_backup_response_download *d)
 {
 	if (d->is_done && d->offsets_lost > 0)
-		restore_add_difference(r, "records_missing", "%.*s is missing up to %lld records.", d->topic.len,
-				       d->topic.p, (long long)d->offsets_lost);
+		restore_add_difference(r, "records_missing", "%.*s is missing up to %lld record%s.", d->topic.len,
+				       d->topic.p, (long long)d->offsets_lost, plural_ending(d->offsets_lost));
 	if (d->error.len <= 0)
 		return false;
 	(void)backup_fail(&r->source, HINT_DOWNLOAD, "%.*s, %.*s", d->topic.len, d->topic.p, d->error.len, d->error.p);

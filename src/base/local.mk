@@ -7,7 +7,7 @@ src_base_libbase_a_SOURCES += %D%/problem.c %D%/problem.h %D%/strings.c %D%/stri
 src_base_libbase_a_SOURCES += %D%/stalls.c %D%/stalls.h %D%/properties_edit.c %D%/properties_edit.h
 src_base_libbase_a_SOURCES += %D%/pacer.c %D%/pacer.h %D%/utf8.c %D%/utf8.h %D%/minmax.h %D%/search.h %D%/vector.h
 src_base_libbase_a_SOURCES += %D%/memory_budget.c %D%/memory_budget.h
-src_base_libbase_a_SOURCES += %D%/urgency.c %D%/urgency.h
+src_base_libbase_a_SOURCES += %D%/urgency.c %D%/urgency.h %D%/plural.h
 src_base_libbase_a_SOURCES += %D%/address.c %D%/address.h %D%/text_file.c %D%/text_file.h
 EXTRA_DIST += proto/problems.def
 # The one folder's part with state of its own: malloc and the live count.

@@ -4,6 +4,7 @@
 #include <limits.h>
 
 #include "base/minmax.h"
+#include "base/plural.h"
 #include "client/traffic_findings.h"
 #include "json/record.h"
 #include "json/wire_json.h"
@@ -168,8 +169,9 @@ static void note_omissions(json_t *gaps, int64_t broker, const struct describe_t
 		json_array_append_new(gaps, json_sprintf("%d of the workers of broker %" PRId64 " did not report.",
 							 r->silent_workers, broker));
 	else if (r->untracked_connections > 0)
-		json_array_append_new(gaps, json_sprintf("Broker %" PRId64 " could not track %d connections.",
-							 broker, r->untracked_connections));
+		json_array_append_new(gaps, json_sprintf("Broker %" PRId64 " could not track %d connection%s.",
+							 broker, r->untracked_connections,
+							 plural_ending(r->untracked_connections)));
 }
 
 void traffic_report_add(struct traffic_report *report, int64_t broker, const struct kafka_result *result)

@@ -96,6 +96,7 @@ static void add_under_replicated(struct finder *f)
 	struct text t = text_open(count, sizeof count);
 
 	text_i64(&t, f->counts.under_replicated);
+	text_add(&t, f->counts.under_replicated == 1 ? " partition has" : " partitions have");
 	if (f->counts.under_replicated > 0)
 		add_finding(f, PROBLEM_UNDER_REPLICATED, STR_NULL, -1, count);
 }

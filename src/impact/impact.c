@@ -1,6 +1,7 @@
 /* impact.c - the list of harms, and the verdict on it. See impact.h. */
 #include "impact/impact.h"
 
+#include "base/plural.h"
 #include "base/strings.h"
 
 struct harm *impact_add(struct impact *impact, enum harm_kind kind, enum harm_cause cause, struct str name,
@@ -95,13 +96,13 @@ enum impact_verdict impact_judge(struct impact *impact, const struct impact_cons
 static const char *describe_size(struct arena *arena, const struct harm *harm)
 {
 	if (harm->records_lost >= 0)
-		return pool_printf(arena, " (now about %lld of %lld records)", (long long)harm->records_lost,
-				   (long long)harm->records);
+		return pool_printf(arena, " (now about %lld of %lld record%s)", (long long)harm->records_lost,
+				   (long long)harm->records, plural_ending(harm->records));
 	if (harm->records >= 0)
-		return pool_printf(arena, " (it has about %lld records)", (long long)harm->records);
+		return pool_printf(arena, " (it has about %lld record%s)", (long long)harm->records,
+				   plural_ending(harm->records));
 	if (harm->topics >= 0)
-		return pool_printf(arena, " (now %lld %s)", (long long)harm->topics,
-				   harm->topics == 1 ? "topic" : "topics");
+		return pool_printf(arena, " (now %lld topic%s)", (long long)harm->topics, plural_ending(harm->topics));
 	return "";
 }
 

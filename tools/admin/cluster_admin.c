@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/array.h"
+#include "base/plural.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
@@ -182,8 +183,8 @@ static void print_result(const struct cli *c, const struct rebalance_progress *p
 	} else {
 		if (dry_run)
 			print_plan_table(p);
-		printf("%s %u partitions, copying %s\n", dry_run ? "would reassign" : "reassigned", p->moves_n,
-		       format_size(size, (int64_t)p->bytes));
+		printf("%s %u partition%s, copying %s\n", dry_run ? "would reassign" : "reassigned", p->moves_n,
+		       plural_ending(p->moves_n), format_size(size, (int64_t)p->bytes));
 	}
 }
 

@@ -10,6 +10,7 @@
 
 #include "base/conf.h"
 #include "base/minmax.h"
+#include "base/plural.h"
 #include "controller/planner.h"
 #include "controller/survey.h"
 #include "tools/ops/configs.h"
@@ -72,7 +73,8 @@ static int await_moves(const struct resize *r)
 		if (status != CLI_OK || moving == 0)
 			return status;
 		if (polls % POLLS_A_REPORT == 0)
-			printable_line(stderr, "waiting for the reassignments of %d partitions", moving);
+			printable_line(stderr, "waiting for the reassignments of %d partition%s", moving,
+				       plural_ending(moving));
 		(void)poll(NULL, 0, POLL_INTERVAL_MS);
 	}
 }

@@ -2,6 +2,7 @@
 #include "backup/operation.h"
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/plural.h"
 #include "restore.h"
 #include "shortfall.h"
 #include "store/purge.h"
@@ -324,9 +325,10 @@ static void print_verification(const struct verification *v)
 	const char *state = backup_is_damaged(s) || s->faults > 0 ? describe_state(s) : "intact";
 	char time[BACKUP_TIME_BYTES];
 
-	printf("The %s of %s is %s: %llu records in %u partition%s were read.\n",
+	printf("The %s of %s is %s: %llu record%s in %u partition%s %s read.\n",
 	       backup_is_point(s) ? "restore point" : "backup", backup_time(s->snapshot.time_ms, time),
-	       state, (unsigned long long)v->records, v->partitions, v->partitions == 1 ? "" : "s");
+	       state, (unsigned long long)v->records, plural_ending((int64_t)v->records), v->partitions,
+	       plural_ending(v->partitions), v->records == 1 ? "was" : "were");
 	if (s->snapshot.is_partly_exact)
 		puts("It is exact, except for some partitions that are older.");
 	else if (backup_is_point(s) && !backup_is_exact(s))

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/array.h"
+#include "base/plural.h"
 #include "meta/restore_operations.h"
 #include "os/clock_os.h"
 #include "restore.h"
@@ -155,11 +156,6 @@ static struct present_size measure_present_topic(struct kc *k, const char *topic
 	route_list_offsets(k, ends, n, ROUTE_LATEST, true);
 	kc_limit_wait(k, 0);
 	return add_sizes(starts, ends, n);
-}
-
-static const char *plural_ending(int64_t count)
-{
-	return count == 1 ? "" : "s";
 }
 
 static void print_take_back(const struct command *cmd)

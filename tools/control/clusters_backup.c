@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
+#include "base/plural.h"
 #include "clusters.h"
 #include "json/record.h"
 #include "tools/backup/shortfall.h"
@@ -402,10 +403,12 @@ static void print_verification(const json_t *result)
 	const char *state = record_text(result, "state");
 	char time[BACKUP_TIME_BYTES];
 
-	printf("The restore point of %s is %s: %lld records in %d partition%s were read.\n",
+	int64_t records = record_int(result, "records"), partitions = record_int(result, "partitions");
+
+	printf("The restore point of %s is %s: %lld record%s in %d partition%s %s read.\n",
 	       backup_time(record_int(result, "time_ms"), time), strcmp(state, "whole") == 0 ? "intact" : state,
-	       (long long)record_int(result, "records"), (int)record_int(result, "partitions"),
-	       record_int(result, "partitions") == 1 ? "" : "s");
+	       (long long)records, plural_ending(records), (int)partitions, plural_ending(partitions),
+	       records == 1 ? "was" : "were");
 	shortfall_print_earlier_losses(record_get(result, "earlier_losses"));
 	shortfall_print_age(record_int(result, "complete_ms"));
 	shortfall_print_newer_records(record_get(result, "newer_records"));

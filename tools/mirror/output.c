@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
+#include "base/plural.h"
 #include "json/wire_json.h"
 #include "mirror.h"
 #include "os/clock_os.h"
@@ -212,7 +213,8 @@ static void print_forced(const struct describe_mirrors_response_mirror *mirror)
 	if (mirror->forced_lag < 0)
 		printf("%-17sforced, with an unknown lag\n", "");
 	else
-		printf("%-17sforced; the last known lag was %lld records\n", "", (long long)mirror->forced_lag);
+		printf("%-17sforced; the last known lag was %lld record%s\n", "", (long long)mirror->forced_lag,
+		       plural_ending(mirror->forced_lag));
 }
 
 static void print_inventory(const struct describe_mirrors_response_mirror *mirror)
@@ -255,7 +257,7 @@ void mirror_print_description(const struct cli *c, const struct describe_mirrors
 	if (mirror->lag < 0)
 		printf("%-17sunknown\n", "Lag");
 	else
-		printf("%-17s%lld records\n", "Lag", (long long)mirror->lag);
+		printf("%-17s%lld record%s\n", "Lag", (long long)mirror->lag, plural_ending(mirror->lag));
 	if (mirror->lag_ms >= 0)
 		printf("%-17s%lld seconds\n", "Behind by", (long long)mirror->lag_ms / 1000);
 	else

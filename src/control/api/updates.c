@@ -3,6 +3,7 @@
 
 #include "base/conf.h"
 #include "base/minmax.h"
+#include "base/plural.h"
 #include "control/api/aws/strict.h"
 #include "control/api/aws_only.h"
 #include "control/api/routes.h"
@@ -261,8 +262,8 @@ void handle_update_broker_count(struct call *call)
 	    (target < now && !check_fewer_brokers(call, target)))
 		return;
 	if (target == now) {
-		call_fail(call, API_BAD_REQUEST, "targetNumberOfBrokerNodes", "The cluster has %d brokers already.",
-			  (int)now);
+		call_fail(call, API_BAD_REQUEST, "targetNumberOfBrokerNodes", "The cluster has %d broker%s already.",
+			  (int)now, plural_ending(now));
 		return;
 	}
 	if (!check_member(call, NULL, "numberOfBrokerNodes", json_integer(target)) ||

@@ -238,7 +238,7 @@ def test_a_producer_that_writes_seldom_is_named_before_and_after_the_promotion(s
     assert find("partition") == (0, {}) and not is_reported()
     write(seldom, 0)
     status, left = find("partition")
-    assert status == 1 and list(left) == [seldom] and "The source has up to 1 records" in left[seldom]
+    assert status == 1 and list(left) == [seldom] and "The source has up to 1 record in" in left[seldom]
     wait_for("health names the mirror", is_reported, 60)
     assert [found["message"] for found in mirror.describe()["differences"]] == [left[seldom]]
     mirror.command("delete")

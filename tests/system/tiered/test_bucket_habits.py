@@ -53,7 +53,7 @@ def test_a_verification_outlasts_throttling_and_a_cut_listing(bucket, cluster):
     bucket.take_fault = take_fault
     done = run_without_cluster("backup", "verify", *options_of(s3_settings(bucket.url)))
     assert done.returncode == 0, done.stderr
-    assert "is intact: 1 records" in done.stdout and "overloaded store: 503 SlowDown" in done.stderr
+    assert "is intact: 1 record in" in done.stdout and "overloaded store: 503 SlowDown" in done.stderr
     assert {headers["x-amz-sdk-checksum-algorithm"] for headers in bucket.headers.values()
             if "x-amz-checksum-crc32c" in headers} == {"CRC32C"}
 

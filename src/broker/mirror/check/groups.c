@@ -9,6 +9,7 @@
 
 #include "base/conf.h"
 #include "base/minmax.h"
+#include "base/plural.h"
 #include "broker/mirror/check/inventory.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_release.h"
@@ -229,8 +230,9 @@ static void add_skipping_group(struct task *t, const struct task_group *group)
 
 	inventory_add(t, ITEM_GROUP, ITEM_DIFFERENT, str_of(group->name),
 		      "The group is at %lld in %s-%d at the source, before the start of the copy, so it would skip up "
-		      "to %lld records here. Let it catch up at the source.",
-		      (long long)p->source, p->topic->name.p, p->partition, (long long)count_skipped(p));
+		      "to %lld record%s here. Let it catch up at the source.",
+		      (long long)p->source, p->topic->name.p, p->partition, (long long)count_skipped(p),
+		      plural_ending(count_skipped(p)));
 }
 
 static void add_surplus_group(struct task *t, const struct task_group *group)

@@ -5,6 +5,7 @@
  * source did not list after it, and that is still open here after the pause, has no coordinator to end it.
  */
 #include "base/minmax.h"
+#include "base/plural.h"
 #include "broker/mirror/check/inventory.h"
 #include "broker/mirror/copier.h"
 #include "wire/kafka_error.h"
@@ -187,8 +188,8 @@ static void compare_ends(struct task *t, const struct task_topic *topic, int32_t
 	else if (here == end)
 		inventory_add_partition(t, topic, ITEM_EQUAL, "Partition %d", index);
 	else
-		inventory_add_partition(t, topic, ITEM_PENDING, "Partition %d lags by up to %lld records.", index,
-					end - here);
+		inventory_add_partition(t, topic, ITEM_PENDING, "Partition %d lags by up to %lld record%s.", index,
+					end - here, plural_ending(end - here));
 }
 
 static void judge_partition(struct task *t, const struct task_topic *topic, int32_t index)
@@ -230,9 +231,9 @@ static void judge_copied_topic(struct task *t, const struct task_topic *topic)
 
 	if (skipped > 0)
 		finding_add(t, SEVERITY_WARNING, FINDING_OLDER_RECORDS, topic->name,
-			    "The mirror began at the topic's latest offsets. The source has up to %lld older records, "
-			    "which are not copied.",
-			    skipped);
+			    "The mirror began at the topic's latest offsets. The source has up to %lld older record%s, "
+			    "which %s not copied.",
+			    skipped, plural_ending(skipped), skipped == 1 ? "is" : "are");
 	activity_judge_topic(t, topic);
 	for (int32_t i = 0; i < topic->partitions; i++)
 		judge_partition(t, topic, i);
@@ -257,8 +258,8 @@ static void add_topic(struct task *t, const struct task_topic *topic)
 			      "The source hides the topic from the mirror's user, or lists it with an error.");
 	else if (is_promoted && topic->source_partitions_n > topic->partitions)
 		inventory_add(t, kind, ITEM_DIFFERENT, topic->name,
-			      "The topic has %d partitions at the source, and %d here.", topic->source_partitions_n,
-			      topic->partitions);
+			      "The topic has %d partition%s at the source, and %d here.", topic->source_partitions_n,
+			      plural_ending(topic->source_partitions_n), topic->partitions);
 	else if (kind == ITEM_SCHEMAS && !str_eq(topic->name, topic->source_name))
 		inventory_add(t, kind, ITEM_DIFFERENT, topic->name,
 			      "A registry does not read this name, so it would not know the schema ids of the copied "
@@ -312,7 +313,8 @@ static void judge_lost_offsets(struct task *t)
 			lost += t->statuses[i]->mirrors[k].lost_offsets;
 	if (lost > 0)
 		finding_add(t, SEVERITY_WARNING, FINDING_LOST_OFFSETS, STR(""),
-			    "The source deleted up to %lld records before they were copied.", lost);
+			    "The source deleted up to %lld record%s before %s copied.", lost, plural_ending(lost),
+			    lost == 1 ? "it was" : "they were");
 }
 
 void partitions_judge(struct task *t)
@@ -366,8 +368,8 @@ static void judge_partition_alone(struct task *t, const struct task_topic *topic
 			    "It is not known how many records of partition %d were not copied.", index);
 	if (lag > 0)
 		finding_add(t, SEVERITY_LOSS, FINDING_LAG, topic->name,
-			    "Partition %d lagged by %lld records when the source last responded. They were not copied.",
-			    index, lag);
+			    "Partition %d lagged by %lld record%s when the source last responded. %s not copied.",
+			    index, lag, plural_ending(lag), lag == 1 ? "It was" : "They were");
 	for (int32_t i = 0; status && i < status->open_producers_n; i++)
 		finding_add(t, SEVERITY_LOSS, FINDING_TRANSACTION, topic->name,
 			    "The open transaction of producer %lld in partition %d is aborted here, even if the source "

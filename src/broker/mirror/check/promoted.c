@@ -4,6 +4,7 @@
  * The copied records end where the leader epoch of the promotion begins. A partition is equal only if the source's log
  * ends exactly there.
  */
+#include "base/plural.h"
 #include "broker/mirror/check/inventory.h"
 #include "wire/kafka_error.h"
 
@@ -115,9 +116,9 @@ static void judge_partition(struct task *t, const struct task_topic *topic, int3
 					"It is not known where the copied records of partition %d end.", index);
 	else if (end > copied)
 		inventory_add_partition(t, topic, ITEM_DIFFERENT,
-					"The source has up to %lld records in partition %d beyond those that were "
+					"The source has up to %lld record%s in partition %d beyond those that were "
 					"copied before the promotion. " ADVICE,
-					end - copied, index);
+					end - copied, plural_ending(end - copied), index);
 	else
 		inventory_add_partition(t, topic, ITEM_UNKNOWN,
 					"Partition %d ends at %lld at the source, but this cluster's own records begin "
