@@ -18,6 +18,7 @@
 #include "topic_sample.h"
 #include "wire/batch.h"
 #include "wire/codec.h"
+#include "wire/topic_name.h"
 
 /* options: moldau-produce.1 */
 static const struct cli_option options[] = {
@@ -41,6 +42,7 @@ static const struct cli_option options[] = {
 	{ "value-type", true, "TYPE", "encode values as Kafka's serializer for " PRIMITIVE_NAMES " does" },
 	{ "key-type", true, "TYPE", "the same for keys" },
 	{ "raw", false, NULL, "send the input's own bytes: use no schema, and ignore key_decoded and value_decoded" },
+	{ "force", false, NULL, "write to " TOPIC_SCHEMAS ", although a schema registry keeps its state there" },
 	{ "acks", true, "N", "all (default), 1 or 0" },
 	{ "compression", true, "CODEC", "none (default), gzip, snappy, lz4 or zstd" },
 	{ "batch", true, "RECORDS", "maximum number of records per batch (default 1000)" },
@@ -458,6 +460,12 @@ static int run_produce_command(const struct cli *c)
 	enum partitioner partitioner = partitioner_by_name(cli_value(c, "partitioner", ""));
 	if (cli_has(c, "partitioner") && partitioner == PARTITIONERS_N) {
 		cli_error("--partitioner must be " PARTITIONER_NAMES, cli_value(c, "partitioner", ""), NULL);
+		return CLI_USAGE;
+	}
+	if (strcmp(cli_value(c, "topic", c->args[0]), TOPIC_SCHEMAS) == 0 && !cli_has(c, "force")) {
+		cli_error("nothing was sent: the schema registry keeps its state in " TOPIC_SCHEMAS,
+			  "A record from outside can make the registry read-only.",
+			  "Change schemas with `moldau schemas`. To copy or repair this topic, add --force.");
 		return CLI_USAGE;
 	}
 	cli_require_single(c, "partition");

@@ -92,8 +92,8 @@ def test_an_iam_token_is_judged_by_its_policy():
             wait_for("the key", lambda c=cluster, t=token: log_in(c, f"Bearer {t}").call("GET", "/")[0] == 200)
             result = cluster.command("IAM", cluster.properties("iam", {
                 "security.protocol": "SASL_SSL", "sasl.mechanism": "AWS_MSK_IAM", "aws.region": "us-east-1",
-                "ssl.truststore.location": cluster.ca.certificate}), "produce", "_schemas", "--key", "k", stdin="v\n",
-                env={"AWS_ACCESS_KEY_ID": f"RAW{number}", "AWS_SECRET_ACCESS_KEY": "secret"})
+                "ssl.truststore.location": cluster.ca.certificate}), "produce", "_schemas", "--force", "-k", "k",
+                stdin="v\n", env={"AWS_ACCESS_KEY_ID": f"RAW{number}", "AWS_SECRET_ACCESS_KEY": "secret"})
             assert (result.returncode == 0, "authoriz" in result.stderr.lower()) == (number == 1, number == 0), result
 
 
@@ -238,13 +238,13 @@ def test_a_deny_wins_and_only_an_acl_that_names_the_topic_allows_writing_to_it(c
     connector = user(cluster, "connector", **{"*": "All"})
     assert run_as_connector("consume", "_schemas", "--last", "1").returncode == 0
     cluster.moldau("acls", "add", "--deny-principal", "User:connector", "--operation", "All", "--topic", "salaries")
-    for command in ("produce", "_schemas", "--key", "k"), ("consume", "_schemas", "--last", "1"):
+    for command in ("produce", "_schemas", "--force", "-k", "k"), ("consume", "_schemas", "--last", "1"):
         result = run_as_connector(*command)
         assert result.returncode != 0 and "authoriz" in result.stderr.lower(), result
     assert connector.error("PUT", "/config", {"compatibility": "NONE"}) == 40301
     root.register("payroll", '"Order"', references=[{"name": "Order", "subject": "salaries-value", "version": 1}])
     allow(cluster, "connector", "All", "_schemas")
-    assert run_as_connector("produce", "_schemas", "--key", "k").returncode == 0
+    assert run_as_connector("produce", "_schemas", "--force", "-k", "k").returncode == 0
     for path in "/subjects/salaries-value/versions/1", f"/schemas/ids/{number}":
         assert connector.error("GET", path) == 40301
 
@@ -266,7 +266,7 @@ def test_allow_everyone_does_not_open_the_schemas_of_a_topic_with_acls():
         assert stranger.get("/subjects") == ["open-value"]
         assert stranger.error("GET", f"/schemas/ids/{number}") == 40301
         assert stranger.error("PUT", "/config", {"compatibility": "NONE"}) == 40301
-        for command in ("produce", "_schemas", "--key", "k"), ("consume", "_schemas", "--last", "9"):
+        for command in ("produce", "_schemas", "--force", "-k", "k"), ("consume", "_schemas", "--last", "9"):
             result = cluster.command("TLS", cluster.properties("stranger", {
                 "security.protocol": "SSL", "ssl.truststore.location": cluster.ca.certificate,
                 "ssl.keystore.location": cluster.ca.issue("stranger", "/OU=Services/CN=stranger")}),
