@@ -90,6 +90,20 @@ static void describe_settings(struct reflect entry, struct description *d)
 	add_settings(entry, type == CONFIG_TYPE_TOPIC || type == CONFIG_TYPE_GROUP, &d->detail);
 }
 
+/* "=2+3". A reassignment without replicas cancels the one in progress. */
+static void add_replicas(struct text *t, struct reflect partition)
+{
+	const struct alter_partition_reassignments_request_reassignable_partition *move = partition.object;
+
+	if (partition.type != &wire_alter_partition_reassignments_request_reassignable_partition)
+		return;
+	text_add(t, move->replicas_n < 0 ? "=cancel" : "=");
+	for (int32_t i = 0; i < move->replicas_n; i++) {
+		text_add(t, i > 0 ? "+" : "");
+		text_i64(t, move->replicas[i]);
+	}
+}
+
 /* "orders/0=17" */
 static void add_partitions(struct reflect topic, struct text *t)
 {
@@ -106,6 +120,7 @@ static void add_partitions(struct reflect topic, struct text *t)
 		add_number(t, partition, "offset", "=");
 		add_number(t, partition, "committed_offset", "=");
 		add_number(t, partition, "start_offset", "=");
+		add_replicas(t, partition);
 	}
 }
 

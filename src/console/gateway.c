@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "auth/audit_changes.h"
+#include "auth/audit_line.h"
 #include "auth/entry_check.h"
 #include "base/strings.h"
 #include "control/security/audit.h"
@@ -24,6 +25,7 @@
 #include "json/wire_json.h"
 #include "meta/group_config.h"
 #include "wire/kafka_api.h"
+#include "wire/kafka_error.h"
 #include "wire/health_gen.h"
 #include "wire/mirror_gen.h"
 #include "wire/topic_name.h"
@@ -43,6 +45,7 @@
 #define CONFIG_RESOURCE_BROKER 4
 #define CONFIG_RESOURCE_GROUP 32
 #define CHANGE_REPLICAS "ChangeReplicationFactor"
+#define MARK_AS_RESENT "MarkAsResent"
 #define NO_BROKER "No broker is serving this request right now."
 
 struct call_type {
@@ -181,7 +184,7 @@ static const struct call_type call_types[] = {
 	{ READS("FindGroupCoordinator", FIND_COORDINATOR, 3), { GROUP("DescribeGroup", "key") },
 	  .fixed = "{\"key_type\":0}" },
 	/* Version 4 is the last in which a commit can ask not to expire. */
-	{ WRITES("MarkAsResent", OFFSET_COMMIT, 4),
+	{ WRITES(MARK_AS_RESENT, OFFSET_COMMIT, 4),
 	  { GROUP("AlterGroup", "group_id"), TOPIC("ReadData", "topics.name") },
 	  .fixed = "{\"generation_id_or_member_epoch\":-1,\"member_id\":\"\","
 		   "\"retention_time_ms\":4611686018427387903}" },
@@ -286,15 +289,77 @@ static void audit_call(const struct gateway_call *call, enum audit_kind kind, co
 		.error = error });
 }
 
+/* The committed offset stays the same. The metadata lists the dead letters that were sent again, the newest last. */
+static void add_newest_marks(struct text *detail, const struct offset_commit_request *commit)
+{
+	for (int32_t t = 0; t < commit->topics_n; t++)
+		for (int32_t i = 0; i < commit->topics[t].partitions_n; i++) {
+			struct str marks = commit->topics[t].partitions[i].committed_metadata, newest = STR("");
+
+			(void)str_next_field(&marks, ':');
+			while (marks.len > 0)
+				newest = str_next_field(&marks, ',');
+			text_printf(detail, ",letter=%d:", (int)commit->topics[t].partitions[i].partition_index);
+			text_str(detail, newest);
+		}
+}
+
 static void audit_change(void *ctx, const struct audit_change *change)
 {
-	json_t *detail = change->detail.len > 0 ? wire_text_to_json(change->detail) : NULL;
+	const struct gateway_call *call = ctx;
+	char room[AUDIT_VALUE_MAX + 1];
+	struct text text = text_open(room, sizeof room);
+
+	text_str(&text, change->detail);
+	if (strcmp(call->type->name, MARK_AS_RESENT) == 0)
+		add_newest_marks(&text, call->message);
+	json_t *detail = text.len > 0 ? wire_text_to_json((struct str){ room, (int32_t)text.len }) : NULL;
 	char *resource = mem_strdup(change->resource.p, (size_t)change->resource.len);
 
-	audit_call(ctx, audit_may_have_changed(change->result) ? AUDIT_CHANGE : AUDIT_ACCESS, resource, detail,
+	audit_call(call, audit_may_have_changed(change->result) ? AUDIT_CHANGE : AUDIT_ACCESS, resource, detail,
 		   change->result);
 	json_decref(detail);
 	mem_free(resource);
+}
+
+static bool has_tombstone(const json_t *request)
+{
+	json_t *topic, *partition, *record;
+	size_t t, p, r;
+
+	json_array_foreach(json_object_get(request, "topic_data"), t, topic)
+		json_array_foreach(json_object_get(topic, "partition_data"), p, partition)
+			json_array_foreach(json_object_get(partition, "records"), r, record)
+				if (!json_is_object(json_object_get(record, "value")))
+					return true;
+	return false;
+}
+
+/* Brokers audit no writes, so audit_changes.h has no rule for them. Keys and values stay out of the trail. */
+static void audit_produce(const struct gateway_call *call, const struct produce_response *response)
+{
+	char room[AUDIT_VALUE_MAX + 1];
+	struct text text = text_open(room, sizeof room);
+	const char *result = response ? NULL : AUDIT_UNKNOWN;
+	bool is_stored = false;
+
+	text_add(&text, has_tombstone(json_object_get(call->input, "request")) ? "tombstone" : "");
+	for (int32_t t = 0; response && t < response->responses_n; t++)
+		for (int32_t i = 0; i < response->responses[t].partition_responses_n; i++) {
+			const struct produce_response_partition_produce_response *partition =
+				&response->responses[t].partition_responses[i];
+
+			text_printf(&text, "%spartition=%d", text.len > 0 ? "," : "", (int)partition->index);
+			is_stored |= partition->error_code == KAFKA_NONE;
+			if (partition->error_code == KAFKA_NONE)
+				text_printf(&text, ",offset=%lld", (long long)partition->base_offset);
+			else
+				result = kafka_error_name(partition->error_code);
+		}
+	json_t *detail = text.len > 0 ? json_string(room) : NULL;
+
+	audit_call(call, AUDIT_ACCESS, call->access.checked, detail, result && is_stored ? AUDIT_PARTIAL : result);
+	json_decref(detail);
 }
 
 /* Neither audit_describe_request() nor audit_match_response() changes the message. */
@@ -402,6 +467,8 @@ static void on_result(struct gateway_call *call, int64_t broker, const struct ka
 		start_decoding(call, registry, result->response);
 		return;
 	}
+	if (type->key == KAFKA_PRODUCE)
+		audit_produce(call, result->response);
 	audit_match_response(type->key, bytes_of_buf(&call->changes),
 			     reflect_message(response_type, type->version, result->response), audit_change, call);
 	if (result->response) {
@@ -558,6 +625,7 @@ static bool chooses_kept_name(const struct gateway_call *call, const json_t *req
 static bool is_allowed(struct gateway_call *call, json_t *request, char *why)
 {
 	static const struct access_rule connect = CLUSTER("Connect"), keep = TOPIC("CreateTopic", "kept_name");
+	bool is_audited_with_result = audit_covers(call->type->key) || call->type->key == KAFKA_PRODUCE;
 	bool allowed = access_check(&call->access, &connect, request, why);
 
 	for (int i = 0; i < NEEDS_MAX && allowed; i++)
@@ -566,7 +634,7 @@ static bool is_allowed(struct gateway_call *call, json_t *request, char *why)
 		allowed = access_check(&call->access, &keep, request, why);
 	if (!allowed)
 		audit_call(call, AUDIT_ACCESS, call->access.checked, NULL, "AccessDeniedException");
-	else if (!audit_covers(call->type->key))	/* the others are written with their results */
+	else if (!is_audited_with_result)
 		audit_call(call, call->type->timeout_ms == READ_TIMEOUT_MS ? AUDIT_HARMLESS_READ : AUDIT_ACCESS,
 			   call->access.checked, NULL, NULL);
 	return allowed;

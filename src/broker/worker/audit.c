@@ -5,6 +5,7 @@
 #include "auth/audit_line.h"
 #include "base/be.h"
 #include "base/crc32c.h"
+#include "base/minmax.h"
 #include "base/strings.h"
 #include "base/varint.h"
 #include "broker/audit_queue.h"
@@ -16,6 +17,7 @@
 #define REFUSALS_PER_SECOND 100
 #define SCRATCH_CHUNK 16384
 #define SCRATCH_MAX ((size_t)64 << 20)
+#define CLIENT_ID_BYTES 40		/* fits into a line even if all are escaped */
 #define ALWAYS_DECODED_BYTES 65536	/* of a request that is not malformed */
 /* Consumers that assign their partitions themselves commit like a reset of offsets does, but every few seconds. */
 #define COMMITS_PER_PERIOD 10
@@ -25,6 +27,7 @@ struct audit_pending {
 	struct worker *w;
 	const char *action;
 	char actor[AUDIT_VALUE_MAX + 200];	/* the fields that say who it is */
+	char client_id[CLIENT_ID_BYTES + 1];	/* only of a commit: nothing else tells a consumer from a tool */
 	struct buf changes;
 };
 
@@ -78,6 +81,7 @@ static void write_change(void *ctx, const struct audit_change *change)
 	audit_line_add(&line, "resource", change->resource);
 	audit_line_add(&line, "detail", change->detail);
 	audit_line_add(&line, "result", str_of(change->result));
+	audit_line_add(&line, "clientId", str_of(p->client_id));
 	if (!may_be_made && !admits_refusal(w, &line)) {
 		s->dropped++;
 		return;
@@ -230,6 +234,8 @@ void audit_begin(struct req *q)
 
 	p->action = q->api->name;
 	describe_actor(q->conn, STR_NULL, p);
+	if (q->api->key == KAFKA_OFFSET_COMMIT)
+		memcpy(p->client_id, q->client_id.p, (size_t)min(q->client_id.len, CLIENT_ID_BYTES));
 	buf_init(&p->changes, AUDIT_CHANGES_BYTES_MAX);
 	arena_init(&arena, SCRATCH_CHUNK, SCRATCH_MAX);
 	struct reflect request = decode(&arena, q->api->request, q->version,

@@ -1,34 +1,35 @@
 // The audit trail: who changed what, and who was refused.
 
 import { msk, mskList, url } from './api.js';
-import { NONE, timestamp } from './format.js';
+import { NONE, sentence, timestamp } from './format.js';
 import { parameter, query, setParameters } from './state.js';
 import { badge, button, empty, heading, loaded, matchesSearch, pagedTable, searchBox, table } from './ui.js';
 
-const UNCERTAIN = ['UNKNOWN', 'PARTIAL', 'REQUEST_TIMED_OUT'];
+const UNCERTAIN = ['UNKNOWN', 'PARTIAL', 'REQUEST_TIMED_OUT', 'NOT_ENOUGH_REPLICAS_AFTER_APPEND'];
 const VERDICTS = { good: 'OK', busy: 'Uncertain', bad: 'Failed' };
 const SEARCH_RELOAD_MS = 30000;
 
 const toneOf = (result) => (result === 'OK' ? 'good' : UNCERTAIN.includes(result) ? 'busy' : 'bad');
 const withoutAccount = (arn) => arn?.replace(/arn:[^:]*:[^:]*:[^:]*:\d*:/, '') ?? NONE;
-const describeDetail = ({ detail }) => (typeof detail === 'object' ? JSON.stringify(detail) : detail);
+/** A policy's name for a topic or a group has the cluster's name and id in it. Brokers write Topic:NAME. */
+const describeResource = ({ resource }) =>
+  withoutAccount(resource).replace(/^(topic|group)\/[^/]+\/[^/]+\//, (_, kind) => `${sentence(kind)}:`);
+const describeDetail = ({ detail }) => (typeof detail === 'object' ? JSON.stringify(detail) : String(detail ?? ''));
 
-/** Brokers audit the commits of those who are no member, and cannot tell a reset from a consumer that uses assign(). */
+/** A consumer that uses assign() sends the same request as a tool that resets offsets. Its client id is a hint. */
 function explainAction({ action, via }) {
   if (action !== 'OffsetCommit') return '';
-  return via === 'console' ? 'Reset offsets' : 'Offsets set by a non-member';
+  return via === 'kafka' ? 'Commit after assign(), or a reset' : 'Reset offsets';
 }
 
 const clusterName = ({ cluster }) => cluster?.split('/')[1];
 
+const breakableAt = (boundary, text) => text.split(boundary).map((part) => [part, m('wbr')]);
+
 /** The names of errors are long, and may break between their words. */
 const resultView = (result) => [
   badge(VERDICTS[toneOf(result)], toneOf(result)),
-  result !== 'OK' &&
-    m(
-      '.subtitle.error-name',
-      result.split(/(?<=_)|(?<=[a-z])(?=[A-Z])/).map((word) => [word, m('wbr')]),
-    ),
+  result !== 'OK' && m('.subtitle.error-name', breakableAt(/(?<=_)|(?<=[a-z])(?=[A-Z])/, result)),
 ];
 
 /** @returns {Column<any>[]} */
@@ -36,9 +37,10 @@ const columns = (namesCluster) => [
   { title: 'Time', cell: ({ time }) => m('time', timestamp(time)) },
   {
     title: 'Principal',
-    cell: ({ principal, accessKeyId, address, via }) => [
+    cell: ({ principal, accessKeyId, address, via, clientId }) => [
       m('div', { title: principal }, principal ? withoutAccount(principal) : (accessKeyId ?? NONE)),
       m('.subtitle', `${address ?? NONE} (${via})`),
+      clientId && m('.subtitle.breakable', 'Client id ', m('bdi', clientId)),
     ],
   },
   { title: 'Action', cell: (event) => [event.action ?? NONE, m('.subtitle', explainAction(event))] },
@@ -47,8 +49,8 @@ const columns = (namesCluster) => [
     wide: true,
     cell: (event) => [
       namesCluster && clusterName(event) && m('div', m('span.chip', { title: 'Cluster' }, clusterName(event))),
-      withoutAccount(event.resource),
-      event.detail && m('.muted', describeDetail(event)),
+      m('div', { title: event.resource }, describeResource(event)),
+      event.detail && m('.muted', breakableAt(/(?<=,)/, describeDetail(event))),
     ],
   },
   { title: 'Result', cell: ({ result }) => resultView(result) },
@@ -60,6 +62,7 @@ const searchText = (event) =>
     timestamp(event.time),
     VERDICTS[toneOf(event.result)],
     explainAction(event),
+    describeResource(event),
     describeDetail(event),
     ...Object.values({ ...event, time: '', detail: '' }),
   ].join(' ');

@@ -161,7 +161,7 @@ def test_each_change_and_refusal_is_one_audit_line(cluster):
         admin + "IncrementalAlterConfigs resource=Topic:audited detail=retention.ms=5000 result=OK",
         admin + "AlterClientQuotas resource=Quota:user=a%20b%0Aresult=OK detail=producer_byte_rate=1000 result=OK",
         admin + "CreateAcls resource=Topic:audited detail=Deny,All,host=*,for=User:half result=OK",
-        admin + "OffsetCommit resource=Group:reset detail=audited/0=7 result=OK",
+        admin + "OffsetCommit resource=Group:reset detail=audited/0=7 result=OK clientId=",
         admin + "OffsetCommit resource=Group:reset detail=audited/0=5 result=OK",
         admin + "DeleteTopics resource=Topic:id=_____________________w result=UNKNOWN_TOPIC_ID",
         "principal=User:half address=127.0.0.1 action=ListOffsets resource=Topic:audited result=TOPIC_AUTHORIZATION",
