@@ -19,12 +19,12 @@ import { isWhole, loadRecord, Reader } from './reader.js';
 import { preview } from './records.js';
 import { local, parameter, query, setParameters } from './state.js';
 import { topicHref } from './topics.js';
-import { badge, button, card, empty, link, notice, relativeTime, table } from './ui.js';
+import { badge, button, card, link, notice, relativeTime, table } from './ui.js';
 
 const TOPIC_SETTING = 'errors.deadletterqueue.topic.name';
 const CONNECT_PREFIX = 'connect-';
 const SPRING_SUFFIXES = ['-dlt', '.DLT'];
-const RESEND_BYTES = 256 << 10;
+export const RESEND_BYTES = 256 << 10;
 const MARKS_PREFIX = 'resent:';
 const CLOCK_SKEW_MS = 60000;
 const NONE_OF_SHARE_GROUP = 'A record is dead-lettered when it is rejected or reaches the delivery limit.';
@@ -55,6 +55,11 @@ const WRITERS = {
     prefixes: ['__connect.errors.'],
     names: (name) => [`__connect.errors.${name}`],
     reasonNames: ['__connect.errors.exception.class.name'],
+  },
+  streams: {
+    prefixes: ['__streams.errors.'],
+    names: (name) => [`__streams.errors.${name}`],
+    reasonNames: ['__streams.errors.exception'],
   },
 };
 
@@ -97,6 +102,13 @@ function parseLetter(writer, record) {
     omitted: header('copy.omitted')?.text,
     hasCopy: !isOfShareGroup || Boolean(record.key || record.value || record.headers.some(isOwnHeader)),
   };
+}
+
+/** The record as a dead letter of whoever has added its last headers, or undefined. @param {KafkaRecord} record */
+export function asLetter(record) {
+  const findWriter = ({ key }) => Object.values(WRITERS).find((writer) => writer.names('topic').includes(key));
+  const writer = record.headers.map(findWriter).filter(Boolean).at(-1);
+  return writer && parseLetter(writer, record);
 }
 
 /** Only a share group has a setting for it. For others it is the user's choice, or Spring's default for each topic. */
@@ -164,7 +176,7 @@ export async function markAsSent(cluster, group, topic, record, outcome) {
 // ---- sending and listing
 
 /** The letter's copy, or else the record that it names. */
-async function loadFailedRecord(cluster, topic, { record, source, topicId, hasCopy, isOwnHeader }) {
+export async function loadFailedRecord(cluster, topic, { record, source, topicId, hasCopy, isOwnHeader }) {
   const options = { bytesMax: RESEND_BYTES, raw: true };
   if (hasCopy) {
     const copy = await loadRecord(cluster, topic, record, options);
@@ -265,7 +277,7 @@ function lettersContent(cluster, group, topic) {
     reader.records.length === 0 &&
       reader.finished &&
       reader.problems.size === 0 &&
-      empty('group', 'No dead letters', isShareGroup(group) ? NONE_OF_SHARE_GROUP : NONE_OF_APPLICATION),
+      m('p.card-body.muted', `No dead letters here. ${isShareGroup(group) ? NONE_OF_SHARE_GROUP : NONE_OF_APPLICATION}`),
     reader.cursors &&
       !reader.finished &&
       m(

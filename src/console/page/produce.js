@@ -3,23 +3,24 @@
 import { parsePairs, PRIMITIVES } from './format.js';
 import { checkbox, field, input, openDialog, select, textarea } from './forms.js';
 import { loadPartitions, loadTopics, produce } from './kafka.js';
-import { findLetterGroup, markAsSent, progressQuery, refuseDuplicate, wasSent } from './letters.js';
+import {
+  asLetter,
+  findLetterGroup,
+  loadFailedRecord,
+  markAsSent,
+  progressQuery,
+  refuseDuplicate,
+  RESEND_BYTES,
+  wasSent,
+} from './letters.js';
 import { isWhole, loadRecord } from './reader.js';
 import { loadTopicDetails, mayLackRecords } from './retention.js';
 import { askRegistry, encode, registryQuery, subjectsQuery } from './schemas.js';
 import { query } from './state.js';
 import { encodingsQuery, placeKey } from './topic-sample.js';
 
-const RESEND_BYTES = 256 << 10;
-// Where Kafka Connect, Spring and Kafka Streams note the topic of a record that has failed.
-const ORIGIN_HEADERS = [
-  '__connect.errors.topic',
-  'kafka_dlt-original-topic',
-  'kafka_original-topic',
-  '__streams.errors.topic',
-  '__dlq.errors.topic',
-];
 const DEAD_LETTER_SUFFIX = /[._-](dlq|dlt|dead[._-]?letters?)$/i;
+const WITHOUT_FAILURE = 'Those that describe the failure are left out.';
 const BY_SUBJECT = 'subject:';
 const LATEST = 0;
 const INTEGER_BITS = { long: 64, int: 32 };
@@ -189,12 +190,22 @@ export function openProduceDialog(cluster, topic, partitions, onProduced) {
 
 /** @param {KafkaRecord} record */
 export function openResendDialog(cluster, topic, record, onProduced) {
-  const origin = record.headers.find(({ key }) => ORIGIN_HEADERS.includes(key))?.value?.text;
+  const letter = asLetter(record);
+  const origin = letter?.source.topic;
   const values = { target: origin ?? topic.replace(DEAD_LETTER_SUFFIX, ''), withHeaders: true, sendsDuplicate: false };
   const group = findLetterGroup(record);
   const returnsLetter = () => Boolean(group) && values.target === origin;
   const isRepetition = () => returnsLetter() && wasSent(progressQuery(cluster, group, topic).data, record);
   const topics = () => query(['topics', cluster], () => loadTopics(cluster), 5000).data ?? [];
+  const findPartition = (partitions) => {
+    if (values.target === topic) return record.partition;
+    const failedIn = letter && values.target === origin ? letter.source.partition : NaN;
+    return failedIn >= 0 && failedIn < partitions ? failedIn : '';
+  };
+  const describePartition = () => {
+    const partition = findPartition(topics().find(({ name }) => name === values.target)?.partitions ?? Infinity);
+    return partition === '' ? 'the partition of its key' : `its original partition, ${partition}`;
+  };
   const copy = (data) => data && (data.text === undefined ? { hex: data.hex } : { text: data.text });
   openDialog({
     title: 'Send the record again',
@@ -203,7 +214,7 @@ export function openResendDialog(cluster, topic, record, onProduced) {
       field(
         'To the topic',
         input(values, 'target', { required: true, list: 'topics' }),
-        'Key and value are sent byte for byte, with the current time. The record goes to the partition of its key.',
+        `Key and value are sent byte for byte, with the current time. The record goes to ${describePartition()}.`,
       ),
       m(
         'datalist#topics',
@@ -212,16 +223,20 @@ export function openResendDialog(cluster, topic, record, onProduced) {
           .slice(0, 50)
           .map(({ name }) => m('option', { value: name })),
       ),
-      record.headerCount > 0 && checkbox(values, 'withHeaders', 'With its headers'),
+      record.headerCount > 0 &&
+        checkbox(values, 'withHeaders', 'With its headers', values.target === origin ? WITHOUT_FAILURE : ''),
       isRepetition() && checkbox(values, 'sendsDuplicate', 'Send a duplicate', 'This record was sent again before.'),
     ],
     ready: () => values.sendsDuplicate || !isRepetition(),
     submit: async () => {
-      const whole = await loadRecord(cluster, topic, record, { bytesMax: RESEND_BYTES, raw: true });
+      const whole = await (letter && values.target === origin
+        ? loadFailedRecord(cluster, topic, letter)
+        : loadRecord(cluster, topic, record, { bytesMax: RESEND_BYTES, raw: true }));
       if (!isWhole(values.withHeaders ? whole : { ...whole, headers: [], headersTruncated: false }))
         throw new Error('The console cannot send this record unchanged. Use "moldau consume | moldau produce".');
       if (returnsLetter() && !values.sendsDuplicate) await refuseDuplicate(cluster, group, topic, record);
-      const place = await sendRecord(cluster, values.target, values.target === topic ? record.partition : '', {
+      const partition = findPartition((await loadPartitions(cluster, [values.target])).length);
+      const place = await sendRecord(cluster, values.target, partition, {
         key: copy(whole.key),
         value: copy(whole.value),
         headers: values.withHeaders ? whole.headers.map(({ key, value }) => ({ key, value: copy(value) })) : [],
