@@ -273,8 +273,8 @@ const TASK_COLUMNS = [
 
 /** The bar has no track, because a full track would look like finished work. */
 function lagShareView(lag, total) {
-  if (!(lag > 0 && total > 0)) return null;
-  const percent = (100 * lag) / total;
+  if (total.kind !== 'exact' || !(lag.value > 0)) return null;
+  const percent = (100 * lag.value) / total.value;
   const text = percent < 1 ? '< 1%' : `${Math.round(percent)}%`;
   return m('.lag-share', m('span', text), m('div', m('.bar', { style: { width: `${percent}%` } })));
 }
@@ -299,7 +299,7 @@ const offsetColumns = (cluster, group) => [
   { title: 'End offset', cell: (p) => number(p.end), numeric: true, optional: true },
   { title: 'Lag', cell: describeLag, sortBy: (p) => rankOf(p.lag), numeric: true },
   ...(group.health && !isShareGroup(group) ? statusColumns(group.health) : []),
-  { title: 'Share of the lag', cell: (p) => lagShareView(p.lag.value, group.lag.value), optional: true },
+  { title: 'Share of the lag', cell: (p) => lagShareView(p.lag, group.lag), optional: true },
 ];
 
 /** The chart has only the partitions with a commit, so the tile says how the two figures belong together. */
@@ -307,7 +307,7 @@ function explainLag({ lag, partitions }) {
   if (lag.kind === 'unknown') return 'a partition has no leader that responds';
   if (lag.kind === 'exact') return 'records not yet committed';
   const committed = sumLag(partitions.filter((p) => p.committed !== undefined));
-  return `${describeAmount(committed)} in partitions with a commit; the others have none`;
+  return `${describeAmount(committed)} in partitions with a commit, the rest in those without`;
 }
 
 function groupContent(cluster, group, isSampled) {

@@ -184,7 +184,7 @@ export function loadTiles(cluster, sample) {
   const topics = all?.filter(({ internal }) => !internal);
   return tiles([
     ['Produced', byteRate(sample.bytesIn), `${compact(sample.recordsIn)} records/s`],
-    ['Consumed', byteRate(sample.bytesOut), `lag of ${compact(sample.lag)} records`],
+    ['Consumed', byteRate(sample.bytesOut), `lag of ${compact(sample.lag)} record${sample.lag === 1 ? '' : 's'}`],
     ['Topics', number(topics?.length), all && describePartitions(all)],
     ['Stored data', bytes(sample.diskBytes), 'with all replicas'],
     replicationTile(all),

@@ -28,6 +28,7 @@ const TERMS = [
   [/Use --as to give/, 'Use "Name of the copy" to give'],
   [/--at with an earlier time, or --topic, brings it back\./, 'An earlier restore point contains it.'],
   [/ is --at (\d{13})\b/, (_, ms) => ` is that of ${timestamp(Number(ms))}`],
+  [/^cannot read the backup: (?=the backup has no )/, ''],
   [/(?<=the earliest is )\d{4}-\S+Z/, (time) => timestamp(Date.parse(time)).slice(0, -4)],
   [/\.? ?`moldau backup points` lists the available restore points\./, '.'],
   [/ with --at\b/g, ''],

@@ -4,15 +4,16 @@ Each test runs several checks on one cluster, in one browser.
 """
 
 import json
-import os
+import re
 import struct
-import time
+import subprocess
+from pathlib import Path
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from harness.browser import Browser
-from harness.cluster import wait_for
-from harness.console import CLIENT, Page, create_topics, moldau, new_token, produce
+from harness.cluster import BUILD, wait_for
+from harness.console import CLIENT, Page, create_topics, look, moldau, new_token, produce
 from harness.control.backups import launch, wait_backed_up
 from harness.control_plane import ControlPlane
 from harness.groups import commit
@@ -23,24 +24,7 @@ from harness.timing import scaled
 TOPICS, GROUP = "/clusters/_dev/topics", "/clusters/_dev/group?id="
 ORDER = {"type": "record", "name": "Order", "namespace": "com.example", "fields": [{"name": "id", "type": "int"}]}
 PROTO = 'syntax = "proto3"; package shop; message Money { int32 cents = 1; } message Paid { int32 id = 1; }'
-SIZES = {"laptop": (1280, 800), "tablet": (1024, 768), "phone": (390, 800)}
-FIND_OVERFLOW = """
-const boxes = 'html, .card, dialog, dialog form > .stack' + (innerWidth > 800 ? ', .scroll' : '');
-return [...document.querySelectorAll(boxes)].filter((box) => box.scrollWidth > box.clientWidth + 1)
-  .map((box) => `${box.scrollWidth - box.clientWidth} px at ${innerWidth} px: ${box.innerText.slice(0, 40)}`);
-"""
 CLOCK_AHEAD = "const now = Date.now; Date.now = () => now() + 60000;"
-
-
-def look(browser, name):
-    """Nothing overflows. CONSOLE_SCREENSHOTS=DIRECTORY also saves the views."""
-    for size, (width, height) in SIZES.items():
-        browser.resize(width, height)
-        time.sleep(0.3)  # charts resize themselves
-        if directory := os.getenv("CONSOLE_SCREENSHOTS"):
-            browser.driver.save_screenshot(f"{directory}/{name}-{size}.png")
-        assert browser.script(FIND_OVERFLOW) == []
-    browser.resize(*SIZES["laptop"])
 
 
 def read(plane, topic):
@@ -129,6 +113,28 @@ def check_dead_letters(plane, browser):
     assert [record["value"] for record in read(plane, "sales")] == ["poison-1", "poison-0"]
 
 
+def check_the_partition_of_a_dead_letter(plane, browser):
+    """No hash explains the partitions, and the second letter has failed twice."""
+    def spring(topic, partition):
+        return [("kafka_dlt-original-topic", topic), ("kafka_dlt-original-partition", struct.pack(">i", partition))]
+
+    create_topics(**{"parcels": 12, "parcels-dlt": 1})
+    letters = [spring("parcels", 7), spring("elsewhere", 1) + spring("parcels", 8),
+               [("__connect.errors.topic", "parcels"), ("__connect.errors.partition", "9")],
+               [("__streams.errors.topic", "parcels"), ("__streams.errors.partition", "10")], spring("parcels", 12)]
+    produce("parcels-dlt", [{"key": "k" if n < 4 else None, "value": str(n), "headers": [("trace", "t"), *headers]}
+                            for n, headers in enumerate(letters)])
+    for n in range(len(letters)):
+        browser.open(f"{TOPICS}/parcels-dlt")
+        browser.click(f"Record 0/{n}")
+        browser.click("Send again")
+        if n == 0:
+            look(browser, "send-again")
+        browser.submit("Send")
+    sent = sorted(moldau(plane, "consume", "parcels", "-o", "beginning", "-e", "-f", "%v %h{%k} %p\\n").splitlines())
+    assert sent[:4] == [f"{n} trace {n + 7}" for n in range(4)] and sent[4].startswith("4 trace "), sent
+
+
 def check_amounts(plane, browser):
     create_topics(clicks=2, pending=1)
     produce("clicks", [{"value": "x", "partition": n % 2} for n in range(20)])
@@ -136,6 +142,7 @@ def check_amounts(plane, browser):
     browser.open(GROUP + "partial")
     browser.see("Lag\n≤ 14\n4 in partitions with a commit", ".tiles")
     browser.see("Partitions with a commit\n4", ".chart")
+    assert browser.texts(".lag-share") == []
     look(browser, "group")
 
     writer = Producer({**CLIENT, "transactional.id": "open"})
@@ -194,6 +201,10 @@ def check_offered_actions(plane, browser):
     page = Page()
     page.sign_in(accessKeyId=key["accessKeyId"], secretAccessKey=key["secretAccessKey"])
     assert page.kafka("Produce", {"topic_data": [{"name": "_schemas"}]}) == 400
+    before = read(plane, "_schemas")
+    refused = subprocess.run([f"{BUILD}/moldau", "produce", "_schemas", "--bootstrap", CLIENT["bootstrap.servers"]],
+                             input="stray\n", capture_output=True, text=True, check=False)
+    assert refused.returncode == 2 and "--force" in refused.stderr and read(plane, "_schemas") == before, refused
 
     produce("gone", [{"value": b"\xff\xfe\x01"}])
     browser.open(f"{TOPICS}/gone")
@@ -237,8 +248,8 @@ def check_units(plane, browser):
     browser.see("log.retention.ms=259200000", ".diff")
 
 
-DEV_CHECKS = [check_encodings, check_partitions, check_dead_letters, check_amounts,
-              check_a_wrong_clock_and_a_new_topic, check_offered_actions, check_units]
+DEV_CHECKS = [check_encodings, check_partitions, check_dead_letters, check_the_partition_of_a_dead_letter,
+              check_amounts, check_a_wrong_clock_and_a_new_topic, check_offered_actions, check_units]
 
 
 @isolated
@@ -254,7 +265,7 @@ def test_records_figures_and_actions():
 
 def check_the_audit_trail(shop, browser):
     shop.create_topic("audited", 1)
-    consumer = Consumer({"bootstrap.servers": shop.bootstrap(), "group.id": "assigned"})
+    consumer = Consumer({"bootstrap.servers": shop.bootstrap(), "group.id": "assigned", "client.id": "<b>job"})
     consumer.assign([TopicPartition("audited", 0, 0)])
     consumer.commit(offsets=[TopicPartition("audited", 0, 0)], asynchronous=False)
     consumer.close()
@@ -262,6 +273,21 @@ def check_the_audit_trail(shop, browser):
     browser.see("Group:assigned")
     row = next(text for text in browser.texts("tbody tr") if "Group:assigned" in text)
     assert "Reset offsets" not in row and "shop\nGroup:assigned" in row, row
+    assert "Client id <b>job" in row, row
+
+    shop.moldau("topics", "create", "audited-dlt", "--partitions", "1")
+    shop.moldau("produce", "audited-dlt", "-H", "__connect.errors.topic=audited", "-H", "__connect.errors.partition=0",
+                "-H", "__connect.errors.connector.name=sink", stdin="first\nsecond\n")
+    browser.open("/clusters/shop/topics/audited-dlt")
+    browser.click("Record 0/1")
+    browser.click("Send again")
+    browser.submit("Send")
+    browser.open("/clusters/shop/topics/audited")
+    browser.click("Produce record")
+    browser.submit("Produce", key="k", encoding="Null (tombstone)")
+    browser.open("/audit")
+    for detail in "Topic:audited\npartition=0,offset=0", "\ntombstone,partition=0,offset=1", ",letter=0:1":
+        browser.see(detail, "tbody")
     look(browser, "audit")
     assert browser.script("return document.querySelector('td.wide').clientWidth") > 250
 
@@ -271,8 +297,10 @@ def check_words_and_layout(_shop, browser):
         browser.open(path)
         browser.see(text, "tbody")
         look(browser, name)
+    browser.open("/cluster/shop")
+    browser.see("No such page")
     browser.open("/clusters/shop")
-    browser.see("Topics\n1\nwith 1 partition; internal topics have", ".tiles")
+    browser.see("Topics\n2\nwith 2 partitions; internal topics have", ".tiles")
     browser.see("kept for 7 d", ".backup")
     look(browser, "overview")
     browser.click("Settings")
@@ -328,6 +356,7 @@ def check_replicas(shop, browser):
     look(browser, "replicas")
     browser.submit("Apply")
     wait_for("two replicas", lambda: replicas() == [2] * 3, 60)
+    assert re.search(r'"detail":"grown/0=[12]\+[12],', Path(f"{shop.plane.dir}/audit.log").read_text())
     shop.moldau("topics", "alter", "grown", "--config", "min.insync.replicas=2", "--yes")
     browser.click("Change replication factor")
     browser.fill(replicas="1")

@@ -3,6 +3,7 @@
 from pathlib import Path
 
 from harness.browser import Browser
+from harness.console import look
 from harness.control_plane import ControlPlane
 from harness.isolated import isolated
 from harness.secured import SecuredCluster
@@ -34,6 +35,8 @@ def test_pem_text_is_pasted_and_a_promotion_accepts_only_what_was_shown():
             browser.see("every client can read the copies", "dialog")
             browser.submit("Create")
             browser.see("orders\tmirroring\t1\t0")
+            browser.see("different or unknown", ".mirror-facts")
+            look(browser, "inventory")
 
             browser.click("Promote")
             browser.see("different authorizer acl", "dialog")
@@ -47,8 +50,10 @@ def test_pem_text_is_pasted_and_a_promotion_accepts_only_what_was_shown():
             browser.see("1 item is different or unknown, beginning with user:late", "dialog .refusal")
             browser.see("different late user", "dialog")
             assert browser.script("return document.querySelector('[name=accepts]').checked") is False
+            look(browser, "promotion")
             browser.submit("Promote now", accepts=True)
             browser.see("orders\tpromoted")
+            look(browser, "promoted")
         source.finish()
     finally:
         source.kill_all()

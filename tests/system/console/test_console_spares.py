@@ -1,9 +1,8 @@
 """The console shows a spare, and its takeover of a lost broker."""
 
-import os
-
 from harness import records
 from harness.browser import Browser
+from harness.console import look
 from harness.control_plane import ControlPlane
 from harness.isolated import isolated
 from harness.replicated import ReplicatedCluster
@@ -26,14 +25,12 @@ def test_a_spare_and_its_takeover():
             browser.open("/clusters/shop")
             browser.see("broker-3\tReady", ".spares")
             browser.see("Spare", "[data-node=broker-3]")
+            look(browser, "spare")
 
             cluster.brokers[2].kill()
             cluster.moldau("configs", "set", "--broker-defaults", "spare.takeover.delay.ms=1000")
             browser.see("Broker 3 has 2 of its 3 partitions.", ".spares")
-            for name, width in ("laptop", 1280), ("phone", 390):
-                browser.resize(width, 1100)
-                if directory := os.getenv("CONSOLE_SCREENSHOTS"):
-                    browser.driver.save_screenshot(f"{directory}/spares-{name}.png")
+            look(browser, "takeover")
             cluster.moldau("topics", "delete", "single", "--yes")
             browser.see("broker-2\tNot ready\tIt cannot take over, because it is down.", ".spares")
         finally:

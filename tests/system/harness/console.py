@@ -3,7 +3,9 @@
 import contextlib
 import http.client
 import json
+import os
 import shutil
+import time
 from pathlib import Path
 
 from confluent_kafka import Producer
@@ -15,6 +17,12 @@ from harness.control_plane import PORT
 from harness.timing import scaled
 
 CLIENT = {"bootstrap.servers": "127.0.0.1:9092"}
+SIZES = {"laptop": (1280, 800), "tablet": (1024, 768), "phone": (390, 800)}
+FIND_OVERFLOW = """
+const boxes = 'html, .card, dialog, dialog form > .stack' + (innerWidth > 800 ? ', .scroll' : '');
+return [...document.querySelectorAll(boxes)].filter((box) => box.scrollWidth > box.clientWidth + 1)
+  .map((box) => `${box.scrollWidth - box.clientWidth} px at ${innerWidth} px: ${box.innerText.slice(0, 40)}`);
+"""
 
 
 @contextlib.contextmanager
@@ -44,6 +52,17 @@ def moldau(plane, *arguments):
     r = plane.run(f"{BUILD}/moldau", *arguments)
     assert r.returncode == 0, r.stderr
     return r.stdout
+
+
+def look(browser, name):
+    """Nothing overflows. CONSOLE_SCREENSHOTS=DIRECTORY also saves the views."""
+    for size, (width, height) in SIZES.items():
+        browser.resize(width, height)
+        time.sleep(0.3)  # charts resize themselves
+        if directory := os.getenv("CONSOLE_SCREENSHOTS"):
+            browser.driver.save_screenshot(f"{directory}/{name}-{size}.png")
+        assert browser.script(FIND_OVERFLOW) == []
+    browser.resize(*SIZES["laptop"])
 
 
 def copy_client_settings(browser, cluster, listener, client):
