@@ -103,7 +103,7 @@ def show_numbers_and_failed_searches(browser, registry):
     browser.fill(keys="Keys: Double")
     see_keys("Double 0.1")
     browser.click("Produce record")
-    browser.submit("Produce", key="-9007199254740993", keyEncoding="Long", value="x")
+    browser.submit("Produce", key="-9007199254740993", keyEncoding="Long", value="x", encoding="Text")
     assert consume(browser.plane, "clicks", "--key-type", "long")[-1]["key_decoded"] == -9007199254740993
 
 

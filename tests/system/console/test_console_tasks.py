@@ -191,11 +191,12 @@ def remove_quotas(browser):
 
 
 def empty_topics(browser, transaction):
-    for topic, obstacle in ("prices", "only compacted"), ("__transaction_state", "internal topic"):
-        browser.open(f"/clusters/_dev/topics/{topic}/settings")
-        browser.click("Empty")
-        browser.see(obstacle, "dialog")
-        assert browser.texts("dialog button:enabled") == ["Cancel"]
+    browser.open("/clusters/_dev/topics/__transaction_state/settings")
+    browser.see("Empty", "main button:disabled[title*='internal topic']")
+    browser.open("/clusters/_dev/topics/prices/settings")
+    browser.click("Empty")
+    browser.see("only compacted", "dialog")
+    assert browser.texts("dialog button:enabled") == ["Cancel"]
     browser.open("/clusters/_dev/topics/public-orders")
     browser.see("pending", ".record-value")
     browser.click("Empty")
