@@ -143,7 +143,7 @@ const totalColumns = [
 
 function totalsOf(totals) {
   const rows = totals.filter((total) => total.copied + total.left_out + total.not_carried_over + total.unknown > 0);
-  return rows.length > 0 && table(totalColumns, rows);
+  return rows.length > 0 && m('.preview.dense', table(totalColumns, rows));
 }
 
 const findingsOf = (findings) => findings.length > 0 && m('ul.findings', findings.map(findingView));

@@ -18,11 +18,12 @@ function stateView({ role, obstacle }) {
 }
 
 function detailView({ role, obstacle, successor, partitions, partitions_left: left, partitions_offline: offline }) {
-  if (role !== ROLE_REPLACED) return obstacle ? `It cannot take over, because ${obstacle}.` : 'It has no replicas.';
+  if (role !== ROLE_REPLACED)
+    return obstacle ? `It cannot take over, because ${obstacle}.` : 'It has no replicas until it replaces a lost broker.';
   const taken = Math.max(0, partitions - left);
   return [
     m('div', `Broker ${successor} has ${number(taken)} of its ${count(partitions, 'partition')}.`),
-    offline > 0 && m('.subtitle', `Offline, so that they cannot be copied: ${count(offline, 'partition')}.`),
+    offline > 0 && m('.subtitle', `${count(offline, 'offline partition')} cannot be copied.`),
     m('progress', { max: Math.max(partitions, 1), value: taken, 'aria-label': 'Partitions taken over' }),
   ];
 }
