@@ -201,7 +201,7 @@ def follow_groups(browser):
     browser.click("Group")
     wait_for("by name", lambda: [row[0] for row in browser.rows()] == ["fast", "slow"])
     browser.open(f"{TOPICS}/two/charts")
-    browser.see("Lag of its consumer groups\nNow\n22", ".chart")
+    browser.see("Lag of its consumer groups\nPartitions with a commit\n22", ".chart")
     wait_for(
         "the topic's rate",
         lambda: (
