@@ -277,7 +277,7 @@ function lettersContent(cluster, group, topic) {
     reader.records.length === 0 &&
       reader.finished &&
       reader.problems.size === 0 &&
-      m('p.card-body.muted', `No dead letters here. ${isShareGroup(group) ? NONE_OF_SHARE_GROUP : NONE_OF_APPLICATION}`),
+      m('p.card-body.muted', 'No dead letters. ', isShareGroup(group) ? NONE_OF_SHARE_GROUP : NONE_OF_APPLICATION),
     reader.cursors &&
       !reader.finished &&
       m(

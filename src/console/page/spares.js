@@ -19,7 +19,7 @@ function stateView({ role, obstacle }) {
 
 function detailView({ role, obstacle, successor, partitions, partitions_left: left, partitions_offline: offline }) {
   if (role !== ROLE_REPLACED)
-    return obstacle ? `It cannot take over, because ${obstacle}.` : 'It has no replicas until it replaces a lost broker.';
+    return obstacle ? `It cannot take over, because ${obstacle}.` : 'It can replace a lost broker.';
   const taken = Math.max(0, partitions - left);
   return [
     m('div', `Broker ${successor} has ${number(taken)} of its ${count(partitions, 'partition')}.`),
