@@ -11,6 +11,16 @@
 #include_next <criterion/criterion.h>
 #include <stdio.h>
 
+/*
+ * Criterion starts a process for each test, and initializes libgit2 in it, only to show differences. Debian's libgit2
+ * then parses all of the system's CA certificates, which takes longer than most tests do. Moldau does not use Mbed TLS.
+ */
+int mbedtls_x509_crt_parse_file(void *chain, const char *path);
+__attribute__((weak)) int mbedtls_x509_crt_parse_file(void *chain, const char *path)
+{
+	return 0;
+}
+
 /* A long double holds every 64-bit integer exactly. */
 static inline void print_numbers(const char *file, int line, long double left, long double right)
 {
