@@ -54,7 +54,7 @@ function parseOutput(text) {
 /** @returns {Promise<any>} */
 export async function request(method, path, input) {
   const headers = { 'Content-Type': 'application/json', 'X-Moldau-CSRF': localStorage.getItem(CSRF_ITEM) ?? '' };
-  const signal = path === '/session' ? undefined : sessionRequests.signal;
+  const signal = ['/session', '/sign-in'].includes(path) ? undefined : sessionRequests.signal;
   const { response, text } = await exchange(path, { method, headers, body: input && JSON.stringify(input) }, signal);
   if (response.status === 401 && session.user) Object.assign(session, { user: undefined, hasExpired: true });
   if (response.status === 413) throw new Error('The console sends at most 256 KiB in one request.');
