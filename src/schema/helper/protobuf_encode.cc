@@ -109,7 +109,7 @@ void put_number(encoder *e, const field_type *field, uint64_t bits)
 {
 	uint8_t fixed[sizeof bits];
 
-	pb::io::CodedOutputStream::WriteLittleEndian64ToArray(bits, fixed);
+	(void)pb::io::CodedOutputStream::WriteLittleEndian64ToArray(bits, fixed);
 	if (get_wire_type(field) == wire::WIRETYPE_FIXED32)
 		buf_put(e->c->out, fixed, sizeof(uint32_t));
 	else if (get_wire_type(field) == wire::WIRETYPE_FIXED64)

@@ -12,6 +12,7 @@
 namespace {
 
 namespace pb = google::protobuf;
+using time_util = pb::util::TimeUtil;
 
 constexpr int32_t NANOS_MAX = 999999999;
 
@@ -106,7 +107,7 @@ void index_names(protobuf_layout *layout)
 const protobuf_layout &protobuf_get_layout(protobuf_types *types, const google::protobuf::Descriptor *type)
 {
 	protobuf_layout &layout = types->layouts[type];
-	std::vector<const pb::FieldDescriptor *> extensions;
+	std::vector<const google::protobuf::FieldDescriptor *> extensions;
 
 	if (layout.type)
 		return layout;
@@ -117,7 +118,7 @@ const protobuf_layout &protobuf_get_layout(protobuf_types *types, const google::
 		layout.required_n += type->field(i)->is_required();
 	}
 	type->file()->pool()->FindAllExtensions(type, &extensions);
-	for (const pb::FieldDescriptor *extension : extensions)
+	for (const google::protobuf::FieldDescriptor *extension : extensions)
 		layout.fields.push_back(describe_field(types, extension));
 	index_names(&layout);
 	return layout;
@@ -134,7 +135,7 @@ const protobuf_layout *protobuf_find_any_layout(protobuf_types *types, const std
 {
 	if (url.rfind(URL_PREFIX, 0) != 0)
 		return nullptr;
-	const pb::Descriptor *type = types->pool.FindMessageTypeByName(url.substr(strlen(URL_PREFIX)));
+	const auto *type = types->pool.FindMessageTypeByName(url.substr(strlen(URL_PREFIX)));
 
 	return type ? &protobuf_get_layout(types, type) : nullptr;
 }
@@ -151,13 +152,13 @@ const protobuf_field *protobuf_find_field(const protobuf_layout &layout, json_ch
 
 bool protobuf_is_timestamp(int64_t seconds, int32_t nanos)
 {
-	return seconds >= pb::util::TimeUtil::kTimestampMinSeconds &&
-	       seconds <= pb::util::TimeUtil::kTimestampMaxSeconds && nanos >= 0 && nanos <= NANOS_MAX;
+	return seconds >= time_util::kTimestampMinSeconds && seconds <= time_util::kTimestampMaxSeconds &&
+	       nanos >= 0 && nanos <= NANOS_MAX;
 }
 
 bool protobuf_is_duration(int64_t seconds, int32_t nanos)
 {
-	if (seconds < pb::util::TimeUtil::kDurationMinSeconds || seconds > pb::util::TimeUtil::kDurationMaxSeconds)
+	if (seconds < time_util::kDurationMinSeconds || seconds > time_util::kDurationMaxSeconds)
 		return false;
 	return nanos >= (seconds > 0 ? 0 : -NANOS_MAX) && nanos <= (seconds < 0 ? 0 : NANOS_MAX);
 }

@@ -57,10 +57,14 @@ bool put_string(printer *p, const std::string &text)
 
 bool put_base64(printer *p, const std::string &bytes)
 {
+#if HAS_ABSEIL
+	return put_string(p, absl::Base64Escape(bytes));
+#else
 	std::string text;
 
-	protobuf_strings::Base64Escape(bytes, &text);
+	pb::Base64Escape(bytes, &text);
 	return put_string(p, text);
+#endif
 }
 
 /* ---- scalars ---- */
