@@ -12,7 +12,7 @@ from typing import Any
 from harness.cluster import children, free_port
 from harness.console import Page, new_token
 from harness.control_plane import ControlPlane
-from registry_requests import build_registration, send_all, wait_until_served
+from registry_requests import build_registration, list_family, send_all, wait_until_served
 from sweep_measure import Clock, Scene, Work, make_names, require, row
 from systems import cpu_seconds
 
@@ -54,7 +54,8 @@ class Registry(Scene):
     @row("Registering a schema", "request")
     def registry_register(self) -> Work:
         numbers = itertools.count(self.size)
-        return Work(lambda: send_all(self.port, [build_registration(next(numbers)) for _ in range(10)]), 10)
+        return Work(lambda: send_all(self.port, [build_registration(next(numbers)) for _ in range(10)]), 10,
+                    functools.partial(cpu_seconds, list_family(self.system.launcher.pid)))
 
 
 class Managed(Scene):

@@ -45,6 +45,9 @@ def commit(scene: Scene, group: str, topic: str, partitions: int) -> Request:
 
 def make_transaction(scene: Scene, topic: str, partitions: int, is_committed: bool) -> Step:
     """Each step writes a record to every partition, and ends the transaction."""
+    name = scene.choose_local_key(topic, key_type=1)
+    state = scene.request("InitProducerId", 5, transactional_id=name, transaction_timeout_ms=60_000)()
+
     def step() -> None:
         nonlocal state
         producer = state["producer_id"], state["producer_epoch"]
@@ -55,8 +58,6 @@ def make_transaction(scene: Scene, topic: str, partitions: int, is_committed: bo
         state = scene.request("EndTxn", 5, transactional_id=name, producer_id=producer[0], producer_epoch=producer[1],
                               committed=is_committed)()
 
-    name = scene.choose_local_key(topic, key_type=1)
-    state = scene.request("InitProducerId", 5, transactional_id=name, transaction_timeout_ms=60_000)()
     return step
 
 
