@@ -67,7 +67,13 @@ const GROUPS = [
     title: 'Traffic',
     views: [
       { name: 'traffic', title: 'Load and clients', view: named(trafficView), data: true },
-      { name: 'quotas', title: 'Quotas', view: named(quotasView), data: true },
+      {
+        name: 'quotas',
+        title: 'Quotas',
+        view: named(quotasView),
+        data: true,
+        needs: 'kafka-cluster:DescribeClusterDynamicConfiguration',
+      },
     ],
   },
   {

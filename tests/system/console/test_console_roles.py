@@ -92,7 +92,7 @@ def test_the_pages_offer_each_role_only_what_it_may_do():
         commit(cluster.bootstrap(), "shop.app", "shop.orders", {0: 0})
         plane.msk.create_configuration(Name="tuned", ServerProperties=b"num.partitions=2")
         with open_browser(plane) as browser:
-            offered, has_audit_trail = {}, {}
+            offered, has_audit_trail, has_quotas = {}, {}, {}
             for role in "sso-viewer", "sso-topics-shop.", "sso-admin":
                 sign_in(browser, provider, role)
                 paths = [*CHANGES] if role == "sso-admin" else [*CHANGES, *WITHOUT_CHANGES]
@@ -100,10 +100,12 @@ def test_the_pages_offer_each_role_only_what_it_may_do():
                     paths.remove("/clusters/shop/quotas")  # it may not read them
                 offered[role] = {path: list_controls(browser, path) for path in paths}
                 has_audit_trail[role] = "Audit trail" in browser.text("nav")
+                list_controls(browser, "/clusters/shop/traffic")
+                has_quotas[role] = "Quotas" in browser.text("body")
             viewer, user = (set().union(*offered[role].values()) for role in ("sso-viewer", "sso-topics-shop."))
             assert (viewer, user - OF_RECORDS) == (set(), USING), offered
             assert [path for path, controls in CHANGES.items() if controls - offered["sso-admin"][path]] == [], offered
-            assert list(has_audit_trail.values()) == [True, False, True]
+            assert list(has_audit_trail.values()) == list(has_quotas.values()) == [True, False, True]
             # No page has asked for something that the role is refused.
             assert browser.errors() == []
 
