@@ -138,8 +138,8 @@ def test_a_partition_is_moved_by_hand():
         browser.see("Broker 3", "td")
         browser.click("Move partition 0")
         browser.fill(brokers="3")
-        browser.click("Apply")
-        browser.see("The replication factor is changed from 2 to 1.", "dialog")
+        browser.see("Name 2 brokers: a move keeps the number of replicas.", "dialog")
+        assert not browser.is_enabled("Apply")
 
 
 @isolated
