@@ -73,6 +73,7 @@ function confirmClusterDeletion(cluster) {
 
 /** A restored cluster keeps its original's settings, even if that configuration has been deleted. */
 function configurationView(cluster) {
+  if (cluster.serverless) return 'A serverless cluster has none';
   const { configurationArn: arn, configurationRevision: revision } = cluster.provisioned.currentBrokerSoftwareInfo;
   const name = arn?.split('/')[1];
   if (name) return link(`${configurationHref(name)}?revision=${revision}`, `${name}, revision ${revision}`);
