@@ -130,7 +130,8 @@ def test_the_life_of_a_cluster():
         def count_leaders():
             return sum(int(n) for n in browser.texts(".node.broker dl div:first-child dd") if n.isdigit())
 
-        wait_for("a leader for each partition", lambda: f"\n{count_leaders()} partitions, " in browser.text("main"), 60)
+        browser.see("with 3 partitions; internal topics have 50 more")
+        wait_for("a leader for each partition", lambda: count_leaders() == 53, 60)
 
         follow_the_links_of_an_earlier_release(browser)
         browser.see("owner=<i>me</i>")

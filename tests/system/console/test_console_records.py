@@ -334,8 +334,9 @@ def test_filters_and_records_of_aws_glue():
         browser.click("Record 0/0")
         browser.see(f"AWS Glue's schema version {GLUE_VERSION}")
         browser.click("Schema")
-        browser.submit("Save", schema="{")
-        browser.see("the schema cannot be used", ".notice")
+        browser.fill(schema="{")
+        browser.click("Save")
+        browser.see("The schema cannot be used", "dialog .refusal")
 
 
 @isolated
