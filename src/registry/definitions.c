@@ -33,7 +33,7 @@ static bool resolve(struct resolver *r, const json_t *references)
 		const char *name = json_member_str(reference, "name").p;
 		const struct registry_version *target = definition_find_target(r->state, reference);
 
-		if (!target) {
+		if (!target || !name) {
 			r->missing = reference;
 			return false;
 		}

@@ -42,6 +42,7 @@ static inline const struct json_node *json_node_skip(const struct json_node *nod
 	return node + node->nodes;
 }
 
+/* NOLINTBEGIN(bugprone-macro-parentheses): these arguments are declared, where g++ warns of parentheses */
 #define json_node_each_element(array, element) \
 	for (const struct json_node *element = (array) + 1; (element) < json_node_skip(array); \
 	     (element) = json_node_skip(element))
@@ -49,5 +50,6 @@ static inline const struct json_node *json_node_skip(const struct json_node *nod
 #define json_node_each_name(object, name) \
 	for (const struct json_node *name = (object) + 1; (name) < json_node_skip(object); \
 	     (name) = json_node_skip((name) + 1))
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 #endif
