@@ -173,9 +173,7 @@ def mirror_a_topic(browser):
         browser.see("orders\tmirroring\t1\t0")
         browser.open("/clusters/_dev/topics/orders")
         browser.see("Mirror, read-only", ".heading")
-        assert browser.texts(".heading button:disabled") == ["Produce record"]
-        browser.click("Empty")
-        browser.see("The mirror copy writes this topic.", "dialog")
+        assert browser.texts(".heading button:disabled") == ["Empty", "Produce record"]
         browser.open("/clusters/_dev/mirrors")
         browser.click("Promote")
         browser.see("warning orders recent record\n\nThe topic was written to at the source", "dialog")
