@@ -75,5 +75,13 @@ def test_small_records_pass_the_files_of_a_deleted_topic(holding):
         produce(cluster, "bulk", 0, LARGE)
     held.mkdir()
     cluster.moldau("topics", "delete", "bulk")
-    wait_for("its blocks are being freed", (held / "close-bulk").exists, 60)
+
+    def is_freeing_blocks():
+        """If a checkpoint names the topic, the deletion first syncs one that does not. Records pass that too."""
+        for mark in held.glob("sync-*"):
+            produce(cluster, "orders")
+            mark.rmdir()
+        return (held / "close-bulk").exists()
+
+    wait_for("its blocks are being freed", is_freeing_blocks, 60)
     produce(cluster, "orders")
