@@ -237,6 +237,11 @@ static void on_turn(struct loop_timer *timer)
 	uint64_t now_us = registry_now_us(p);
 
 	follow_image(p);
+	registry_reader_apply(p);
+	if (p->reader.backlog.is_in_batch) {
+		registry_schedule(p);
+		return;
+	}
 	if (now_us - p->reviewed_us >= REVIEW_US)
 		review(p, now_us);
 	registry_reader_advance(p);
@@ -244,7 +249,7 @@ static void on_turn(struct loop_timer *timer)
 
 	registry_reader_advance(p);		/* for the barriers that requests have just asked for */
 	publish_gauges(p);
-	if (p->stop_us != 0 && (p->requests_n == 0 || now_us > p->stop_us)) {
+	if (p->stop_us != 0 && ((p->requests_n == 0 && has_seen_all) || now_us > p->stop_us)) {
 		timer->fire = on_flushed;
 		p->env->loop->calls->timer_set(p->env->loop, timer, FLUSH_US);
 		return;
@@ -252,7 +257,7 @@ static void on_turn(struct loop_timer *timer)
 	bool is_busy = p->requests_n > 0 || (p->place.exists && p->place.leader >= 0 && !p->reader.is_fetching);
 
 	p->env->loop->calls->timer_set(p->env->loop, timer, is_busy ? BUSY_TURN_US : REVIEW_US);
-	if (!has_seen_all)
+	if (!has_seen_all || p->reader.backlog.is_pending)
 		registry_schedule(p);
 }
 
@@ -282,6 +287,7 @@ int registry_start(struct role_env *env)
 	p->pool.env = env;
 	p->place.leader = p->place.leader_epoch = -1;
 	p->requests_end = &p->requests;
+	p->postponed_end = &p->postponed;
 	p->turn = (struct loop_timer){ .fire = on_turn, .user = p };
 	p->reader.codec = codec_new(&CODEC_LIMITS);
 	buf_init(&p->writer.batch, REGISTRY_BATCH_BYTES_MAX);

@@ -9,10 +9,11 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "base/minmax.h"
+#include "base/strings.h"
 #include "broker/registry/registry.h"
 #include "broker/schemas_epoch.h"
-#include "wire/batch_cursor.h"
 #include "wire/codec.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
@@ -51,10 +52,18 @@ static uint64_t note_error(struct registry_process *p, int err, int16_t code)
 	return registry_now_us(p) + RETRY_US;
 }
 
+static void drop_backlog(struct registry_backlog *backlog)
+{
+	buf_release(&backlog->fetched);
+	buf_release(&backlog->decompressed);
+	*backlog = (struct registry_backlog){ 0 };
+}
+
 void registry_reader_reset(struct registry_process *p)
 {
 	struct registry_reader *r = &p->reader;
 
+	drop_backlog(&r->backlog);
 	registry_state_free(r->state);
 	r->state = registry_state_new(rng_next(&p->env->rng), p->env->registry->md5);
 	r->state->overflow = p->env->registry->overflow;
@@ -149,24 +158,6 @@ static void apply_record(struct registry_process *p, const struct batch_record *
 		registry_writer_note_ledger(p, ledger->token);
 }
 
-static bool apply_batch(struct registry_process *p, const struct batch_cursor *batches)
-{
-	struct batch_records records;
-	struct batch_record record;
-	struct buf scratch;
-
-	if (batches->head.records == 0 || !batch_cursor_is_visible(batches))
-		return true;
-	buf_init(&scratch, PLAIN_BYTES_MAX);
-	int err = batch_cursor_records(batches, codec_port(p->reader.codec), &scratch, &records);
-
-	while (err == OK && (err = batch_records_next(&records, &record)) == OK)
-		if (record.offset >= p->reader.offset)
-			apply_record(p, &record);
-	buf_release(&scratch);
-	return err == E_NOENT;
-}
-
 /* The next Fetch starts at that offset, and carries the report. */
 static void note_damage(void *ctx, int64_t offset)
 {
@@ -177,22 +168,91 @@ static void note_damage(void *ctx, int64_t offset)
 	p->reader.retry_us = registry_now_us(p) + DAMAGE_RETRY_US;
 }
 
+static void open_backlog(struct registry_process *p, const struct fetch_response_partition_data *data)
+{
+	struct registry_backlog *backlog = &p->reader.backlog;
+
+	must(!backlog->is_pending);
+	backlog->is_pending = true;
+	backlog->high_watermark = data->high_watermark;
+	buf_init(&backlog->decompressed, PLAIN_BYTES_MAX);
+	buf_init(&backlog->fetched, INT32_MAX);
+	if (data->records.len > 0)
+		buf_put(&backlog->fetched, data->records.p, (size_t)data->records.len);
+	backlog->batches = batch_cursor_of_bytes(bytes_of_buf(&backlog->fetched), p->reader.offset,
+						 (struct damage_report){ note_damage, p });
+}
+
+static void close_backlog(struct registry_reader *r)
+{
+	r->is_loaded |= r->is_leader_new && r->offset >= r->backlog.high_watermark;
+	drop_backlog(&r->backlog);
+}
+
 /* A batch that cannot be read is never skipped, because its ids would be given out again. */
-static void apply_batches(struct registry_process *p, struct bytes records)
+static void stop_at_batch(struct registry_process *p)
 {
 	struct registry_reader *r = &p->reader;
-	struct damage_report report = { note_damage, p };
-	struct batch_cursor batches = batch_cursor_of_bytes(records, r->offset, report);
 
-	while (batch_cursor_next(&batches)) {
-		if (!apply_batch(p, &batches)) {
-			note_failure(p, "the batch at offset %lld of " TOPIC_SCHEMAS " is malformed or too large",
-				     (long long)r->offset);
-			r->retry_us = registry_now_us(p) + (uint64_t)TIMEOUT_MS * 1000;
+	note_failure(p, "the batch at offset %lld of " TOPIC_SCHEMAS " is malformed or too large",
+		     (long long)r->offset);
+	r->retry_us = registry_now_us(p) + (uint64_t)TIMEOUT_MS * 1000;
+	close_backlog(r);
+}
+
+static void end_batch(struct registry_reader *r)
+{
+	r->backlog.is_in_batch = false;
+	r->offset = max(r->offset, r->backlog.batches.next_offset);
+	r->last_epoch = r->backlog.batches.head.leader_epoch;
+}
+
+static void begin_next_batch(struct registry_process *p)
+{
+	struct registry_reader *r = &p->reader;
+	struct registry_backlog *b = &r->backlog;
+
+	if (!batch_cursor_next(&b->batches))
+		close_backlog(r);
+	else if (b->batches.head.records == 0 || !batch_cursor_is_visible(&b->batches))
+		end_batch(r);
+	else if (batch_cursor_records(&b->batches, codec_port(r->codec), &b->decompressed, &b->records) != OK)
+		stop_at_batch(p);
+	else
+		b->is_in_batch = true;
+}
+
+static void apply_next_record(struct registry_process *p)
+{
+	struct batch_record record;
+	int err = batch_records_next(&p->reader.backlog.records, &record);
+
+	if (err == E_NOENT)
+		end_batch(&p->reader);
+	else if (err != OK)
+		stop_at_batch(p);
+	else if (record.offset >= p->reader.offset)
+		apply_record(p, &record);
+}
+
+/*
+ * With compression, one Fetch can return hundreds of megabytes of schemas, and one batch a million records. Applying
+ * them at once would take so long that the supervisor kills the process, and each of its successors. Requests wait for
+ * the end of a batch, so a turn that begins inside one does not begin another.
+ */
+void registry_reader_apply(struct registry_process *p)
+{
+	const struct registry_backlog *backlog = &p->reader.backlog;
+	uint64_t until_us = registry_now_us(p) + REGISTRY_TURN_US;
+	bool began_in_batch = backlog->is_in_batch;
+
+	while (backlog->is_pending && registry_now_us(p) < until_us) {
+		if (backlog->is_in_batch)
+			apply_next_record(p);
+		else if (began_in_batch)
 			return;
-		}
-		r->offset = max(r->offset, batches.next_offset);
-		r->last_epoch = batches.head.leader_epoch;
+		else
+			begin_next_batch(p);
 	}
 }
 
@@ -219,8 +279,7 @@ static void take_partition(struct registry_process *p, const struct fetch_respon
 		r->is_validated = true;
 		r->fetched_us = registry_now_us(p);
 		note_failure(p, "it is still reading " TOPIC_SCHEMAS);
-		apply_batches(p, data->records);
-		r->is_loaded |= r->is_leader_new && r->offset >= data->high_watermark;
+		open_backlog(p, data);
 	}
 }
 
@@ -354,7 +413,7 @@ void registry_reader_advance(struct registry_process *p)
 		note_failure(p, TOPIC_SCHEMAS " is being restored");
 		return;
 	}
-	if (!r->is_fetching && registry_now_us(p) >= r->retry_us) {
+	if (!r->is_fetching && !r->backlog.is_pending && registry_now_us(p) >= r->retry_us) {
 		r->is_fetching = r->offset < 0 ? ask_for_offset(p, PURPOSE_SCHEMA_READS, EARLIEST, on_start) : fetch(p);
 		if (!r->is_fetching)
 			note_failure(p, TOPIC_SCHEMAS " has no leader");

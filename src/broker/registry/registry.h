@@ -15,8 +15,10 @@
 #include "broker/role.h"
 #include "meta/image.h"
 #include "registry/call.h"
+#include "wire/batch_cursor.h"
 
 #define REGISTRY_WHY_BYTES 240
+#define REGISTRY_TURN_US 10000		/* for each kind of work, in one turn of the loop */
 #define REGISTRY_CLIENT_SLOTS 1024	/* clients are told apart by a hash, and a few may share a slot */
 
 /* ---- what the host provides, as env->registry ---- */
@@ -80,8 +82,18 @@ struct registry_place {			/* of the log, by the newest image */
 	struct registry_history history;
 };
 
+struct registry_backlog {		/* what a Fetch has returned, until all of it is applied */
+	bool is_pending;
+	struct buf fetched, decompressed;
+	struct batch_cursor batches;
+	bool is_in_batch;		/* the state may have half of a change, so nothing is decided on it */
+	struct batch_records records;	/* of that batch */
+	int64_t high_watermark;
+};
+
 struct registry_reader {
 	struct registry_state *state;
+	struct registry_backlog backlog;
 	uint64_t generation;		/* counts the states */
 	int64_t offset;			/* of the next record; -1: the log's start is not known yet */
 	int32_t last_epoch;		/* of the last batch; -1: none */
@@ -167,6 +179,8 @@ struct registry_process {
 	struct net_conn *refusals_conn;	/* NULL: there is none now */
 	struct registry_request *requests, **requests_end;	/* oldest first */
 	uint32_t requests_n;
+	struct registry_request *postponed, **postponed_end;	/* not yet among them: their turn was too short */
+	uint64_t arrivals_us;		/* spent on new requests since the last turn */
 	uint64_t held_bytes;		/* of the bodies of unfinished requests and logins */
 	struct registry_client clients[REGISTRY_CLIENT_SLOTS];
 	uint64_t client_seed;
@@ -187,6 +201,8 @@ bool registry_send(struct registry_process *p, enum broker_purpose purpose, cons
 /* reader.c */
 /* Starts again with an empty state. */
 void registry_reader_reset(struct registry_process *p);
+/* Applies as much of the backlog as the turn has time for. */
+void registry_reader_apply(struct registry_process *p);
 void registry_reader_advance(struct registry_process *p);
 /* Once reader.passed has reached the result, the state has every change that was acknowledged before this call. */
 uint64_t registry_reader_want_barrier(struct registry_process *p);

@@ -25,11 +25,10 @@
 #define SMALL_BYTES 65536
 #define TIMEOUT_US 20000000		/* below the timeouts of Confluent's clients */
 #define STALE_AFTER_US 3000000
-#define TURN_US 10000
 #define ANONYMOUS "User:ANONYMOUS"
 #define BUSY_MESSAGE "The registry has too many unfinished requests. Try again."
 
-enum stage { AWAITS_LOG, AWAITS_LANE, ASKING, AWAITS_WRITER, WRITING, ANSWERED, FINISHED };
+enum stage { ARRIVED, AWAITS_LOG, AWAITS_LANE, ASKING, AWAITS_WRITER, WRITING, ANSWERED, FINISHED };
 
 struct registry_request {
 	struct work work;		/* first member */
@@ -425,7 +424,7 @@ static bool advance_requests(struct registry_process *p)
 		struct registry_request *r = *at;
 
 		/* One barrier can release thousands of long listings, and lookups by id must get in between them. */
-		if (registry_now_us(p) - now_us > TURN_US)
+		if (registry_now_us(p) - now_us > REGISTRY_TURN_US)
 			return false;
 		advance_request(r, now_us);
 		if (r->stage != FINISHED) {
@@ -450,17 +449,6 @@ static void advance_answered(struct registry_process *p)
 	for (struct registry_request *r = p->requests; r; r = r->next)
 		if (r->stage == ANSWERED)
 			advance_request(r, registry_now_us(p));
-}
-
-bool registry_requests_advance(struct registry_process *p)
-{
-	bool has_seen_all = advance_requests(p);
-
-	if (!has_seen_all)
-		advance_answered(p);
-	ask_next_question(p, LANE_PARSER);
-	ask_next_question(p, LANE_CHECKER);
-	return has_seen_all;
 }
 
 /* ---- arriving ---- */
@@ -512,6 +500,63 @@ static struct registry_client *find_client(struct registry_process *p, struct by
 	return &p->clients[hash / 2 % REGISTRY_CLIENT_SLOTS];
 }
 
+/* Lists the request, unless it can be finished at once. */
+static void begin_request(struct registry_request *r)
+{
+	struct registry_process *p = r->process;
+
+	if (registry_call_is_malformed(r->call))
+		respond(r);
+	else
+		advance_request(r, registry_now_us(p));
+	if (r->stage == AWAITS_LOG && !admit(p, r->client, r->body_bytes, r->reply))
+		r->stage = FINISHED;
+	if (r->stage == FINISHED) {
+		free_request(r);
+		return;
+	}
+	*p->requests_end = r;
+	p->requests_end = &r->next;
+	p->requests_n++;
+	p->held_bytes += r->body_bytes;
+	r->is_listed = true;
+	r->client->requests_n++;
+	r->client->held_bytes += r->body_bytes;
+	registry_schedule(p);
+}
+
+/*
+ * One turn of the loop can bring a request from every connection, and a lookup of a large schema takes milliseconds.
+ * These requests have a queue of their own, so that they wait for no listing, and are never refused for their number.
+ */
+static void postpone(struct registry_request *r)
+{
+	struct registry_process *p = r->process;
+
+	*p->postponed_end = r;
+	p->postponed_end = &r->next;
+	p->held_bytes += r->body_bytes;
+	r->client->held_bytes += r->body_bytes;
+	registry_schedule(p);
+}
+
+static void begin_postponed(struct registry_process *p)
+{
+	uint64_t until_us = registry_now_us(p) + REGISTRY_TURN_US;
+
+	while (p->postponed && registry_now_us(p) < until_us) {
+		struct registry_request *r = p->postponed;
+
+		p->postponed = r->next;
+		r->next = NULL;
+		p->held_bytes -= r->body_bytes;
+		r->client->held_bytes -= r->body_bytes;
+		begin_request(r);
+	}
+	if (!p->postponed)
+		p->postponed_end = &p->postponed;
+}
+
 void registry_serve(struct registry_process *p, struct bytes identity, const struct registry_input *input,
 		    struct registry_reply reply)
 {
@@ -541,22 +586,25 @@ void registry_serve(struct registry_process *p, struct bytes identity, const str
 
 	r->call = registry_call_new(input->method, input->target, checked.body, caller,
 				    (int64_t)(rng_next(&p->env->rng) >> 12) + 1);
-	if (registry_call_is_malformed(r->call))
-		respond(r);
-	else
-		decide(r);
-	if (r->stage == AWAITS_LOG && !admit(p, client, r->body_bytes, reply))
-		r->stage = FINISHED;
-	if (r->stage == FINISHED) {
-		free_request(r);
+	if (p->arrivals_us > REGISTRY_TURN_US || p->reader.backlog.is_in_batch) {
+		postpone(r);
 		return;
 	}
-	*p->requests_end = r;
-	p->requests_end = &r->next;
-	p->requests_n++;
-	p->held_bytes += r->body_bytes;
-	r->is_listed = true;
-	client->requests_n++;
-	client->held_bytes += r->body_bytes;
-	registry_schedule(p);
+	uint64_t began_us = registry_now_us(p);
+
+	begin_request(r);
+	p->arrivals_us += registry_now_us(p) - began_us;
+}
+
+bool registry_requests_advance(struct registry_process *p)
+{
+	p->arrivals_us = 0;
+	begin_postponed(p);
+	bool has_seen_all = advance_requests(p);
+
+	if (!has_seen_all)
+		advance_answered(p);
+	ask_next_question(p, LANE_PARSER);
+	ask_next_question(p, LANE_CHECKER);
+	return has_seen_all && !p->postponed;
 }

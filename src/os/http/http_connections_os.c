@@ -14,11 +14,13 @@
 
 #define IDLE_AT_BOUND_US 3000000	/* enough for a handshake and a request, also of a client that is starting */
 #define REVIEW_US 250000
+#define ACCEPTS_A_TURN 64		/* the handshakes of a full backlog would hold the loop for seconds */
 
 struct http_connections {
 	struct evconnlistener *listener;
 	struct event *review;		/* pending while it is at the bound */
 	uint32_t n, max;
+	uint32_t accepted_n;		/* in this turn of the loop */
 };
 
 struct connection {
@@ -37,6 +39,14 @@ static uint64_t now_us(void)
 	return clock_os()->mono_us(clock_os());
 }
 
+static void update_listener(const struct http_connections *all)
+{
+	if (all->n < all->max && all->accepted_n < ACCEPTS_A_TURN)
+		(void)evconnlistener_enable(all->listener);
+	else
+		(void)evconnlistener_disable(all->listener);
+}
+
 static void forget(struct connection *c)
 {
 	struct http_connections *all = c->all;
@@ -45,7 +55,7 @@ static void forget(struct connection *c)
 	if (all->n-- != all->max)
 		return;
 	(void)event_del(all->review);
-	(void)evconnlistener_enable(all->listener);
+	update_listener(all);
 }
 
 static void on_closed(struct evhttp_connection *http, void *arg)
@@ -81,6 +91,8 @@ static void on_taken(evutil_socket_t unused, short events, void *arg)
 	void *http;
 
 	(void)unused, (void)events;
+	c->all->accepted_n--;
+	update_listener(c->all);
 	bufferevent_getcb(c->events, NULL, NULL, &on_event, &http);
 	c->fd = bufferevent_getfd(c->events);
 	bufferevent_decref(c->events);
@@ -113,10 +125,11 @@ void http_connections_add(struct http_connections *all, struct bufferevent *conn
 	bufferevent_incref(connection);
 	/* Without a timeout it runs in this turn of the loop, and so before the connection is read. */
 	must(event_base_once(bufferevent_get_base(connection), -1, EV_TIMEOUT, on_taken, c, NULL) == 0);
-	if (++all->n != all->max)
-		return;
-	(void)evconnlistener_disable(all->listener);
-	(void)event_add(all->review, &(struct timeval){ .tv_usec = REVIEW_US });
+	all->n++;
+	all->accepted_n++;
+	update_listener(all);
+	if (all->n == all->max)
+		(void)event_add(all->review, &(struct timeval){ .tv_usec = REVIEW_US });
 }
 
 /* NULL: the client has left. */

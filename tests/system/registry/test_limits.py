@@ -204,6 +204,42 @@ def test_stored_schemas_beyond_its_share_are_served_from_files(replicated):
     assert registry.get("/subjects") == ["first"] and find_files() == []
 
 
+def test_neither_a_compressed_log_nor_a_burst_of_lookups_stops_the_heartbeat(replicated):
+    """One Fetch returns the whole log, and one turn of the loop finds all lookups."""
+    cluster = replicated(brokers=1, plaintext=True, settings=listeners("http") | {"process.hang.timeout.ms": 1000})
+    broker, texts = cluster.brokers[1], {number: padded(900_000, f"Big{number}") for number in range(2, 150)}
+    registry = Registry(broker)
+    assert registry.register("first", '"int"') == 1
+    write_records(cluster, [confluent_version("big", number, number, text) for number, text in texts.items()])
+    broker.kill_role("registry")
+    wait_for("the log is read", lambda: registry.call("GET", "/subjects") == (200, ["big", "first"]), 60)
+    with contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(contextlib.closing(registry.connect())) for _ in range(300)]
+        for connection in connections:
+            connection.connect()
+        for connection in connections:
+            connection.request("GET", "/schemas/ids/149")
+        responses = {(response.status, response.read()) for response in (c.getresponse() for c in connections)}
+    assert {status for status, _ in responses} <= {200, 503}
+    assert [json.loads(body) for status, body in responses if status == 200] == [{"schema": texts[149]}]
+    assert "does not respond and is killed" not in broker.log()
+
+
+def test_no_request_sees_half_of_a_batch_that_takes_many_turns(replicated):
+    cluster = replicated(brokers=1, plaintext=True, settings=listeners("http"))
+    registry, count = Registry(cluster.brokers[1]), 9000
+    assert registry.register("first", '"int"') == 1
+    write_records(cluster, [confluent_version("long", number, 1, '"int"') for number in range(1, count + 1)])
+    defaults = {"mode": "READWRITE", "config": {"compatibility": "NONE"}}
+    registry.ok("POST", "/takeover", registry.get("/takeover") | defaults)
+    registry.ok("DELETE", "/subjects/long")
+    with ThreadPoolExecutor(1) as pool:
+        deletion, seen = pool.submit(Registry(cluster.brokers[1]).ok, "DELETE", "/subjects/long?permanent=true"), set()
+        while not deletion.done():
+            seen.add(len(registry.get("/schemas/ids/1/versions?deleted=true")))
+    assert len(deletion.result()) == count and seen <= {count + 1, 1}, seen
+
+
 def test_a_schema_that_exhausts_the_parser_is_refused_and_never_called_unknown(replicated):
     def wide(fields, **options):
         return json.dumps(json.loads(record(*(f"f{i}?" for i in range(fields)))), **options)
