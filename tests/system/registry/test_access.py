@@ -60,6 +60,17 @@ def test_a_remembered_password_ends_with_its_user(cluster):
     assert registry.error("GET", "/") == 401
 
 
+def test_a_remembered_schema_still_needs_the_permissions_on_its_references(cluster, root):
+    root.register("parts-value", record("a", name="Part"))
+    body = {"schema": '{ "type": "array", "items": "Part" }',
+            "references": [{"name": "Part", "subject": "parts-value", "version": 1}]}
+    number = root.register("kits-value", **body)
+    assert root.register("kits-value", **body) == number
+    outsider = user(cluster, "outsider", tools="Write")
+    for path in "/subjects/kits-value", "/subjects/kits-value/versions", "/subjects/tools-value/versions":
+        assert outsider.error("POST", path, body) == 40301
+
+
 def test_a_certificate_and_a_token_log_in(cluster):
     allow(cluster, "billing", "Write", "bills")
     by_certificate = log_in(cluster, certificate=cluster.ca.issue("billing", "/OU=Services/CN=Billing"))
