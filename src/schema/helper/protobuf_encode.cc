@@ -594,6 +594,32 @@ bool write_parsed(encoder *e, const json_node *json, bool (*parse)(const std::st
 	return true;
 }
 
+/* Nobody could print a time that is outside of its range. */
+template <typename time_type>
+bool write_time_object(encoder *e, const protobuf_layout &layout, const json_node *json,
+		       bool (*is_valid)(int64_t, int32_t))
+{
+	const struct buf *out = e->c->out;
+	size_t start = out->len;
+	time_type time;
+
+	if (!write_object(e, layout, json, nullptr) || out->bad)
+		return false;
+	if (out->len == start)
+		return true;
+	if (time.ParseFromArray(out->p + start, static_cast<int>(out->len - start)) &&
+	    is_valid(time.seconds(), time.nanos()))
+		return true;
+	return format_fail(e->c, "a %s is outside of its range", std::string(layout.type->name()).c_str());
+}
+
+bool write_collection(encoder *e, const protobuf_field &field, const json_node *json)
+{
+	if (!field.descriptor->is_map() && !is_a(json, '['))
+		return refuse(e, "an array", json);
+	return write_field(e, field, json);
+}
+
 protobuf_value_field choose_value_field(const json_node *json)
 {
 	switch (json->text[0]) {
@@ -621,7 +647,11 @@ bool write_message(encoder *e, const protobuf_layout &layout, const json_node *j
 	if (layout.form == FORM_VALUE)
 		return write_field(e, layout.fields[choose_value_field(json)], json);
 	if (layout.form == FORM_COLLECTION)
-		return write_field(e, layout.fields[0], json);
+		return write_collection(e, layout.fields[0], json);
+	if (layout.form == FORM_TIMESTAMP && is_a(json, '{'))
+		return write_time_object<pb::Timestamp>(e, layout, json, protobuf_is_timestamp);
+	if (layout.form == FORM_DURATION && is_a(json, '{'))
+		return write_time_object<pb::Duration>(e, layout, json, protobuf_is_duration);
 	switch (is_a(json, '{') ? FORM_OBJECT : layout.form) {
 	case FORM_TIMESTAMP:
 		return write_parsed(e, json, parse_timestamp,

@@ -66,6 +66,11 @@ const protobuf_layout &protobuf_get_layout(protobuf_types *types, const protobuf
 /* Both return null if there is none. */
 const protobuf_layout *protobuf_find_any_layout(protobuf_types *types, const std::string &url);
 const protobuf_field *protobuf_find_field(const protobuf_layout &layout, json_chars name);
+/*
+ * In proto2, a number that its enum does not name is an unknown field. In a map, the whole entry is: otherwise its key
+ * would have the enum's default value.
+ */
+bool protobuf_is_unknown_entry(const google::protobuf::Message &entry);
 bool protobuf_is_timestamp(int64_t seconds, int32_t nanos);
 bool protobuf_is_duration(int64_t seconds, int32_t nanos);
 

@@ -150,6 +150,17 @@ const protobuf_field *protobuf_find_field(const protobuf_layout &layout, json_ch
 	return found->second;
 }
 
+bool protobuf_is_unknown_entry(const google::protobuf::Message &entry)
+{
+	const google::protobuf::FieldDescriptor *value = entry.GetDescriptor()->field(1);
+	const google::protobuf::UnknownFieldSet &unknown = entry.GetReflection()->GetUnknownFields(entry);
+
+	for (int i = 0; value->enum_type() && i < unknown.field_count(); i++)
+		if (unknown.field(i).number() == value->number())
+			return true;
+	return false;
+}
+
 bool protobuf_is_timestamp(int64_t seconds, int32_t nanos)
 {
 	return seconds >= time_util::kTimestampMinSeconds && seconds <= time_util::kTimestampMaxSeconds &&

@@ -164,6 +164,11 @@ bool print_map(printer *p, const protobuf_field &field, const pb::Message &messa
 
 	for (int i = message.GetReflection()->FieldSize(message, field.descriptor); i-- > 0;) {
 		const pb::Message &entry = message.GetReflection()->GetRepeatedMessage(message, field.descriptor, i);
+
+		if (protobuf_is_unknown_entry(entry)) {
+			p->unknown_bytes += entry.ByteSizeLong();
+			continue;
+		}
 		const place key = { entry, layout.fields[0].descriptor, -1 };
 		bool is_string = key.field->cpp_type() == field_type::CPPTYPE_STRING;
 		const auto added = keys.insert(is_string ? PROTOBUF_GET(key, String) : format_whole(key));

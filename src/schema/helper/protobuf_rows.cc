@@ -264,25 +264,33 @@ bool write_value(const writer &w, const struct shape *shape, const place &at)
 	return write_scalar(w.c, shape, at);
 }
 
-bool write_entry(const writer &w, const struct shape *map, const pb::Message &entry)
+bool write_map(const writer &w, const struct shape *map, const pb::Message &message, const field_type *field)
 {
-	return write_value(w, map->parts[0], get_field(entry, 0)) && write_value(w, map->parts[1], get_field(entry, 1));
+	size_t start = shape_begin_counted(w.c), written = 0;
+
+	for (int i = 0; i < message.GetReflection()->FieldSize(message, field); i++) {
+		const pb::Message &entry = message.GetReflection()->GetRepeatedMessage(message, field, i);
+
+		if (!w.c->unknown_field[0])
+			note_unknown_field(w.c, map, entry);
+		if (protobuf_is_unknown_entry(entry))
+			continue;
+		if (!write_value(w, map->parts[0], get_field(entry, 0)) ||
+		    !write_value(w, map->parts[1], get_field(entry, 1)))
+			return false;
+		written++;
+	}
+	return shape_end_map(w.c, map, start, written);
 }
 
-bool write_repeated(const writer &w, const struct shape *shape, const pb::Message &message, const field_type *field)
+bool write_list(const writer &w, const struct shape *list, const pb::Message &message, const field_type *field)
 {
 	int count = message.GetReflection()->FieldSize(message, field);
 	size_t start = shape_begin_counted(w.c);
 
-	for (int i = 0; i < count; i++) {
-		const place at = { message, field, i };
-
-		if (!(field->is_map() ? write_entry(w, shape, PROTOBUF_GET(at, Message)) :
-					write_value(w, shape->parts[0], at)))
+	for (int i = 0; i < count; i++)
+		if (!write_value(w, list->parts[0], { message, field, i }))
 			return false;
-	}
-	if (field->is_map())
-		return shape_end_map(w.c, shape, start, static_cast<size_t>(count));
 	return shape_end_list(w.c, start, static_cast<size_t>(count));
 }
 
@@ -291,7 +299,7 @@ bool write_field(const writer &w, const struct shape *shape, const pb::Message &
 	const auto *field = static_cast<const field_type *>(shape->detail);
 
 	if (field->is_repeated())
-		return write_repeated(w, shape, message, field);
+		return (field->is_map() ? write_map : write_list)(w, shape, message, field);
 	if (field->has_presence() && !message.GetReflection()->HasField(message, field))
 		return shape_put_null(w.c, shape);
 	return write_value(w, shape, { message, field, -1 });

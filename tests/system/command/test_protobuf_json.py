@@ -5,7 +5,7 @@ import random
 import struct
 
 import pytest
-from harness.schema_process import Refused, SchemaProcess, define
+from harness.schema_process import SCHEMA_ROW, Refused, SchemaProcess, define
 
 IMPORTS = "".join(f'import "google/protobuf/{name}.proto"; '
                   for name in ("any", "timestamp", "duration", "field_mask", "struct", "wrappers"))
@@ -15,10 +15,11 @@ PROTO3 = 'syntax = "proto3"; ' + IMPORTS + """message M {
     bytes raw = 7; double real = 8; E kind = 9; repeated sint32 packed = 10; repeated M parts = 11;
     map<int32, string> names = 12; optional int32 given_zero = 13; oneof choice { string left = 14; M right = 15; }
     google.protobuf.Timestamp time = 16; google.protobuf.Duration span = 17; google.protobuf.FieldMask mask = 18;
-    google.protobuf.Value json = 19; google.protobuf.Int64Value wrapped = 20; google.protobuf.Any any = 21; }"""
+    google.protobuf.Value json = 19; google.protobuf.Int64Value wrapped = 20; google.protobuf.Any any = 21;
+    google.protobuf.ListValue items = 22; }"""
 PROTO2 = """syntax = "proto2"; message M { required int32 id = 1; optional string text = 2 [default = "x"];
-    optional group Part = 3 { optional int32 x = 1; } optional E kind = 4; enum E { ONE = 1; }
-    repeated int32 list = 5; extensions 100 to 200; }
+    optional group Part = 3 { optional int32 x = 1; } optional E kind = 4; enum E { ZERO = 0; ONE = 1; }
+    repeated int32 list = 5; map<int32, E> kinds = 6; extensions 100 to 200; }
     extend M { optional int32 more = 100; }"""
 DEFAULTS = {"text": "", "small": 0, "large": "0", "zigzag": "0", "fixed": 0, "flag": False, "raw": "", "real": 0,
             "kind": "ZERO", "packed": [], "parts": [], "names": {}}
@@ -98,6 +99,8 @@ def test_random_messages_get_the_bytes_of_a_serializer_and_come_back(proto3):
     ({"json": None}, sized(19, b"\x08\0"), None),
     ({"json": {"a": [False]}}, sized(19, sized(5, sized(1, sized(1, b"a") + sized(2, sized(6, sized(1, b"\x20\0")))))),
      None),
+    ({"items": [None]}, sized(22, sized(1, b"\x08\0")), None),
+    ({"time": {"seconds": 1}}, sized(16, b"\x08\1"), {"time": "1970-01-01T00:00:01Z"}),
     ({"wrapped": "0"}, sized(20, b""), None),
     ({"any": {}}, sized(21, b""), None),
     ({"any": {"value": "1s", "@type": URL + "google.protobuf.Duration"}},
@@ -131,6 +134,10 @@ def test_special_values(proto3, given, data, shown):
     ('{"time":"0001-01-01T00:00:00+01:00"}', "time: expected"),
     ('{"time":"2026-12-27T10:30:00.5"}', "time: expected"),
     ('{"time":"2026-02-30T10:30:00Z"}', "time: expected"),
+    ('{"time":{"seconds":1798367400000}}', "time: a Timestamp is outside of its range"),
+    ('{"span":{"seconds":1,"nanos":-1}}', "span: a Duration is outside of its range"),
+    ('{"items":{}}', "items: expected an array, but it is an object"),
+    ('{"any":{"@type":"' + URL + 'google.protobuf.ListValue","value":null}}', "expected an array, but it is null"),
     ('{"span":"1.s"}', "span: expected"),
     ('{"span":"315576000001s"}', "span: expected"),
     ('{"span":"1s "}', "span: expected"),
@@ -170,3 +177,11 @@ def test_proto2_has_groups_and_extensions_and_no_defaults(proto2):
             proto2.encode(text)
     with pytest.raises(Refused, match="text: a string is not UTF-8"):
         proto2.decode(b"\x08\1" + sized(2, b"a\xffb"))
+
+
+def test_a_map_entry_with_an_enum_value_that_proto2_lacks_is_unknown(proto2):
+    data = b"\x08\0" + sized(6, b"\x08\1\x10\1") + sized(6, b"\x08\2\x10\7")
+    shown = json.loads(proto2.decode(data))
+    assert shown.pop("@unknown_bytes") > 0 and shown == {"id": 0, "kinds": {"1": "ONE"}}
+    row = proto2.exchange(SCHEMA_ROW, data)
+    assert row.count(b"ONE") == 1 and b"ZERO" not in row and b"kinds.#2\0" in row

@@ -8,7 +8,7 @@ from typing import Any
 
 from harness.cluster import BUILD
 
-SCHEMA_LOAD, SCHEMA_DECODE, SCHEMA_ENCODE, SCHEMA_PARSE, SCHEMA_CHECK = 0, 1, 3, 15, 16
+SCHEMA_LOAD, SCHEMA_DECODE, SCHEMA_ENCODE, SCHEMA_ROW, SCHEMA_PARSE, SCHEMA_CHECK = 0, 1, 3, 13, 15, 16
 
 
 class Refused(Exception):
