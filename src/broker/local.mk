@@ -90,7 +90,7 @@ src_broker_libagent_a_SOURCES += %D%/agent/compaction/purge_limit.c %D%/purge_li
 src_broker_libagent_a_SOURCES += %D%/agent/agent_disk.c %D%/agent/disk_health.c
 src_broker_libagent_a_SOURCES += %D%/agent/spare/spare.c %D%/agent/spare/spare.h
 src_broker_libagent_a_SOURCES += %D%/agent/agent_schemas.c %D%/schemas_epoch.h
-AGENT_LIBS = src/broker/libagent.a src/broker/libhost.a src/broker/libfetcher.a src/controller/libcontroller.a src/broker/libgroups.a $(PCRE2_LIBS) $(RE2_LIBS)
+AGENT_LIBS = src/broker/libagent.a $(IMPACT_LIBS) src/broker/libhost.a src/broker/libfetcher.a src/controller/libcontroller.a src/broker/libgroups.a $(PCRE2_LIBS) $(RE2_LIBS)
 noinst_LIBRARIES += src/broker/libfetcher.a
 src_broker_libfetcher_a_SOURCES = %D%/fetcher/fetcher.c %D%/fetcher/fetcher.h %D%/fetcher/source.c %D%/fetcher/copy.c %D%/fetcher/copy_pace.c \
 	%D%/fetcher/replica.c %D%/fetcher/stall.c %D%/fetcher/links.c %D%/inter_broker.c %D%/inter_broker.h \

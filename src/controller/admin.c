@@ -297,8 +297,29 @@ static int16_t begin_reassignment(struct control *x, struct meta_part *p, const 
 	return KAFKA_NONE;
 }
 
+/*
+ * Rebalancing keeps the number of replicas, so it undoes no change of that. Replacing a replica whose broker is down is
+ * a repair, which must not wait for the control plane. A repeated request has the target that is in force.
+ */
+static bool only_rearranges(const struct meta *m, const struct meta_part *before, const struct meta_part *after)
+{
+	struct meta_ids from = partition_select_replicas(before, ~(unsigned)before->removing);
+	struct meta_ids to = partition_select_replicas(after, ~(unsigned)after->removing);
+
+	if (from.n != to.n)
+		return false;
+	for (int32_t i = 0; i < from.n; i++) {
+		const struct meta_broker *b = meta_broker(m, from.v[i]);
+		bool is_alive = b && meta_broker_alive(b);
+
+		if (!is_alive && !meta_ids_has(&to, from.v[i]))
+			return false;
+	}
+	return memcmp(from.v, to.v, (size_t)from.n * sizeof *from.v) != 0;
+}
+
 void admin_alter_reassignments(struct control *x, const struct alter_partition_reassignments_request *q,
-			       struct alter_partition_reassignments_response *ret)
+			       admin_move_check *check, struct alter_partition_reassignments_response *ret)
 {
 	struct str *names = new_array(x, q->topics_n, sizeof *names);
 
@@ -328,6 +349,10 @@ void admin_alter_reassignments(struct control *x, const struct alter_partition_r
 				error = n < 0 ? admin_cancel_reassignment(x->m, &p, &message) :
 						begin_reassignment(x, &p, asked->partitions[k].replicas, n,
 								   q->allow_replication_factor_change, &message);
+				bool moves = error == KAFKA_NONE && n > 0;
+
+				if (moves && check && only_rearranges(x->m, &t->parts[index], &p))
+					error = check(x, asked->name, &message);
 				if (error == KAFKA_NONE)
 					(void)partition_propose(x, t, index, &p);
 			}

@@ -10,8 +10,11 @@
 void admin_elect_leaders(struct control *x, const struct elect_leaders_request *q, struct elect_leaders_response *ret);
 /* Whether a leader that the request has asked to hand over has not done so yet. */
 bool admin_awaits_handover(const struct meta *m, const struct elect_leaders_response *response);
+/* Returns Kafka's error if something else would undo a move of this topic's partitions. */
+typedef int16_t admin_move_check(struct control *x, struct str topic, struct str *ret_message);
+/* check may be NULL. */
 void admin_alter_reassignments(struct control *x, const struct alter_partition_reassignments_request *q,
-			       struct alter_partition_reassignments_response *ret);
+			       admin_move_check *check, struct alter_partition_reassignments_response *ret);
 /* Changes *p, or returns Kafka's error. */
 int16_t admin_cancel_reassignment(const struct meta *m, struct meta_part *p, struct str *ret_message);
 void admin_list_reassignments(struct control *x, const struct list_partition_reassignments_request *q,

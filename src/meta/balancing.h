@@ -5,6 +5,10 @@
  *
  * It is written in the batch that begins them. A reassignment that somebody has given another target is no longer one
  * of them.
+ *
+ *   /config/brokers/rebalancing  [1, ["cluster", its name, "excluded", patterns of topics with commas between]]
+ *
+ * This node says that rebalancing is on. It is ephemeral: without a control plane, nobody could turn rebalancing off.
  */
 #ifndef META_BALANCING_H
 #define META_BALANCING_H
@@ -13,6 +17,9 @@
 
 #define META_BALANCING "balancing"
 #define META_BALANCING_RATE "rate"
+#define META_REBALANCING "rebalancing"
+#define META_REBALANCING_CLUSTER "cluster"
+#define META_REBALANCING_EXCLUDED "excluded"
 
 struct meta_balancing_entry {
 	char key[META_PATH_MAX], target[META_REPLICAS_MAX * 12];

@@ -52,7 +52,7 @@ const void *requests_serve(int16_t key, int16_t version, const void *request, st
 	else if (key == KAFKA_LIST_PARTITION_REASSIGNMENTS)
 		admin_list_reassignments(&x, request, response);
 	else if (key == KAFKA_ALTER_PARTITION_REASSIGNMENTS)
-		admin_alter_reassignments(&x, request, response);
+		admin_alter_reassignments(&x, request, NULL, response);
 	else if (key == KAFKA_ELECT_LEADERS)
 		admin_elect_leaders(&x, request, response);
 	else if (key == KAFKA_UNREGISTER_BROKER)

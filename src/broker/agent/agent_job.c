@@ -21,10 +21,12 @@
 #include "broker/security.h"
 #include "broker/tallies.h"
 #include "controller/admin.h"
+#include "impact/placement.h"
 #include "meta/admin/backup_requests.h"
 #include "meta/admin/tier_requests.h"
 #include "meta/admin/update_mirror.h"
 #include "meta/admin/upgrade.h"
+#include "meta/balancing.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
@@ -240,6 +242,32 @@ static void decide_upgrade(struct job *j)
 		control_describe_upgrade(&j->x, &quorum, j->res);
 }
 
+static int16_t check_move(struct control *x, struct str topic, struct str *ret_message)
+{
+	const struct impact_rebalancing rebalancing = {
+		.cluster = meta_conf_get(x->m, "brokers", STR(META_REBALANCING), META_REBALANCING_CLUSTER),
+		.excluded = meta_conf_get(x->m, "brokers", STR(META_REBALANCING), META_REBALANCING_EXCLUDED),
+	};
+	struct arena arena;
+
+	if (!rebalancing.cluster)
+		return KAFKA_NONE;
+	pool_init(&arena);
+	const char *refusal = impact_check_placement(&arena, rebalancing, topic);
+
+	if (refusal)
+		*ret_message = control_text(x, "", str_of(refusal), "");
+	arena_release(&arena);
+	return refusal ? KAFKA_POLICY_VIOLATION : KAFKA_NONE;
+}
+
+/* Rebalancing would undo a client's move. The control plane moves partitions itself when it adds or removes brokers. */
+static void decide_reassignments(struct job *j)
+{
+	admin_alter_reassignments(&j->x, j->req, agent_is_control_plane(j->a, j->caller.peer) ? NULL : check_move,
+				  j->res);
+}
+
 /* Decides on the mirror as it is: fills j->res and j->x.ops. */
 static void decide(struct job *j)
 {
@@ -270,7 +298,7 @@ static void decide(struct job *j)
 		admin_elect_leaders(&j->x, j->req, j->res);
 		break;
 	case KAFKA_ALTER_PARTITION_REASSIGNMENTS:
-		admin_alter_reassignments(&j->x, j->req, j->res);
+		decide_reassignments(j);
 		break;
 	case KAFKA_LIST_PARTITION_REASSIGNMENTS:
 		admin_list_reassignments(&j->x, j->req, j->res);

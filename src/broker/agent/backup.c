@@ -36,8 +36,7 @@ static void restore_access(struct agent *a, struct control *x, struct bytes enco
 	}
 }
 
-/* Only brokers and the control plane have the broker key. */
-static bool is_control_plane(struct agent *a, struct str peer)
+bool agent_is_control_plane(struct agent *a, struct str peer)
 {
 	if (!a->env->security || !a->env->security->settings.secured)
 		return false;
@@ -114,7 +113,7 @@ void agent_decide_backup_request(struct agent *a, struct control *x, struct str 
 		control_cancel_restore(x, request, response);
 	} else if (key == KAFKA_DESCRIBE_RESTORES) {
 		control_describe_restores(x, request, response);
-	} else if (reaches_other_tenant(x, &backup_id, request) && !is_control_plane(a, peer)) {
+	} else if (reaches_other_tenant(x, &backup_id, request) && !agent_is_control_plane(a, peer)) {
 		*(struct restore_backup_response *)response =
 			(struct restore_backup_response){ 0, KAFKA_POLICY_VIOLATION, STR(RESTORE_MANAGED_REFUSAL) };
 	} else {

@@ -7,6 +7,8 @@
 /* peer: as in broker/forward.h. */
 void agent_decide_backup_request(struct agent *a, struct control *x, struct str peer, int16_t key, const void *request,
 				 void *response);
+/* Whether the peer has the broker key, which only brokers and the control plane have. */
+bool agent_is_control_plane(struct agent *a, struct str peer);
 /* Adds moldau_backup_age_seconds, unless backups are off or the age is not known. */
 void agent_render_backup_age(const struct agent *a, struct buf *page);
 /* A reason if backups are on and this broker cannot make them; otherwise NULL. */

@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "base/minmax.h"
+#include "base/strings.h"
 #include "client/quorum.h"
 #include "control/balancing/history.h"
 #include "control/balancing/rules.h"
@@ -28,6 +29,8 @@
 #define CALM_SURVEYS 3			/* a disk frees the space of a removed replica with a delay */
 #define LISTED_MOVES_MAX 100
 #define BATCH_CHUNK 16384
+#define ANNOUNCE_INTERVAL_MS 500
+#define ANNOUNCEMENT_BYTES_MAX 65536
 
 enum placement {			/* of the replicas, for the load of whole days */
 	PLACEMENT_UNCHECKED,		/* it or that load may have changed */
@@ -49,7 +52,7 @@ struct balancer {
 	struct mover mover;
 	enum mover_readiness readiness;
 	char obstacle[MOVER_TEXT_MAX];	/* unless it is ready */
-	uint64_t ticked_ms, survey_due_ms, watched_until_ms;
+	uint64_t ticked_ms, survey_due_ms, watched_until_ms, announce_due_ms;
 	uint64_t surveyed_ms;		/* when the last survey began */
 	uint64_t added_ms;		/* the same of the meter's latest */
 	uint64_t window_ms;		/* the same of the one with which the window began; 0: none has */
@@ -164,10 +167,65 @@ static void drop_plan(struct balancer *b)
 	mover_release(&b->mover);
 }
 
+/* ---- telling the brokers, which refuse the moves that would be undone ---- */
+
+static const struct meta_conf *find_announcement(const struct meta *meta)
+{
+	return meta ? meta_conf(meta, "brokers", STR(META_REBALANCING)) : NULL;
+}
+
+static void ignore_result(void *ctx, int err, int64_t zxid, const struct q_op_result *results, uint32_t n)
+{
+	(void)ctx, (void)err, (void)zxid, (void)results, (void)n;
+}
+
+/* excluded NULL: rebalancing is off. */
+static void write_announcement(struct cluster *cluster, bool exists, const char *excluded)
+{
+	struct q_op op = { .kind = Q_DELETE, .path = STR("/config/brokers/" META_REBALANCING), .version = -1 };
+	struct buf value;
+
+	buf_init(&value, ANNOUNCEMENT_BYTES_MAX);
+	if (excluded) {
+		const struct str kv[] = { STR(META_REBALANCING_CLUSTER), str_of(cluster->name),
+					  STR(META_REBALANCING_EXCLUDED), str_of(excluded) };
+
+		meta_put_conf(&value, kv, 2);
+		op.kind = exists ? Q_SET : Q_CREATE;
+		op.flags = exists ? 0 : Q_EPHEMERAL;
+		op.value = bytes_of_buf(&value);
+	}
+	q_multi(monitor_quorum_client(cluster), &op, 1, ignore_result, NULL);
+	buf_release(&value);
+}
+
+/* A write that fails is repeated, because the metadata still differs. */
+static void announce_rules(struct balancer *b, const struct meta *meta)
+{
+	if (!meta || control_now_ms() < b->announce_due_ms)
+		return;
+	const char *announced = meta_conf_get(meta, "brokers", STR(META_REBALANCING), META_REBALANCING_EXCLUDED);
+	json_t *list = balancer_list_excluded(b->cluster);
+	const char *excluded = json_string_value(list);
+	bool is_current = excluded && announced ? strcmp(excluded, announced) == 0 : !excluded && !announced;
+
+	if (!is_current) {
+		b->announce_due_ms = control_now_ms() + ANNOUNCE_INTERVAL_MS;
+		write_announcement(b->cluster, announced != NULL, excluded);
+	}
+	json_decref(list);
+}
+
 void balancer_note_rules(struct cluster *cluster)
 {
-	if (cluster->balancer)
-		cluster->balancer->has_new_rules = true;
+	struct balancer *b = cluster->balancer;
+
+	if (!b)
+		return;
+	b->has_new_rules = true;
+	/* The caller's next command may move a topic that it has just excluded. */
+	b->announce_due_ms = 0;
+	announce_rules(b, monitor_metadata(cluster));
 }
 
 /* ---- moving ---- */
@@ -548,20 +606,21 @@ static void tick(struct balancer *b, const struct meta *meta, struct balancer_ho
 void balancer_update(struct cluster *cluster, struct balancer_hold hold)
 {
 	const struct meta *meta = monitor_metadata(cluster);
-	bool enabled = is_enabled(cluster);
+	bool enabled = is_enabled(cluster), has_nodes = has_wave(meta) || find_announcement(meta);
 
-	if (!cluster_is_in_state(cluster, "ACTIVE") || !(enabled || cluster->balancer || has_wave(meta)))
+	if (!cluster_is_in_state(cluster, "ACTIVE") || !(enabled || cluster->balancer || has_nodes))
 		return;
 	struct balancer *b = get_balancer(cluster);
 	bool measures = enabled || control_now_ms() < b->watched_until_ms;
 
+	announce_rules(b, meta);
 	if (b->is_writing)
 		return;
 	if (control_now_ms() - b->ticked_ms >= TICK_MS || b->ticked_ms == 0)
 		tick(b, meta, hold);
 	if (b->planning)
 		continue_planning(b);
-	else if (!measures && !has_wave(meta) && !b->is_writing)
+	else if (!measures && !has_nodes && !b->is_writing)
 		balancer_close(cluster);
 	else if (b->surveyor.state == SURVEYOR_DONE)
 		take_survey(b, enabled && !b->mover.moves && !has_wave(meta));

@@ -172,6 +172,36 @@ def test_one_partition_is_moved_by_hand():
 
 
 @isolated
+def test_brokers_refuse_a_move_that_rebalancing_would_undo():
+    with ControlPlane() as plane:
+        cluster = plane.create("demo", NumberOfBrokerNodes=2, BrokerNodeGroupInfo=brokers_of("express", "a"))
+        for topic in "orders", "logs":
+            cluster.create_topic(topic, 1, replica_assignment=[[1]])
+        bootstrap = cluster.bootstrap()
+
+        def move(topic, brokers, *options):
+            return plane.run(f"{BUILD}/moldau", "topics", "move", f"{topic}:0", "--to", brokers, *options,
+                             "--bootstrap", bootstrap)
+
+        refused = move("orders", "2")
+        assert refused.returncode == 1 and "set-rebalancing-rules demo --exclude 'orders'" in refused.stderr, refused
+        assert move("orders", "1,2", "--replication-factor", "2").returncode == 0
+        assert plane.clusters("set-rebalancing-rules", "demo", "--exclude", "log*").returncode == 0
+        wait_for("the move of an excluded topic", lambda: move("logs", "2").returncode == 0)
+        assert "--exclude 'log*,orders'" in move("orders", "2,1").stderr
+        assert plane.clusters("set-rebalancing", "demo", "off").returncode == 0
+        wait_for("a move without rebalancing", lambda: move("orders", "2,1").returncode == 0)
+
+        # This moves partitions, which the control plane may do.
+        cluster.create_topic("uneven", 4, replica_assignment=[[1]] * 4)
+        assert plane.clusters("set-rebalancing", "demo", "on").returncode == 0
+        assert leaders(AdminClient({"bootstrap.servers": bootstrap}), "uneven") != {1: 4}
+        plane.stop()
+        wait_for("a move without a control plane",
+                 lambda: move("orders", "1,2").returncode == move("orders", "2,1").returncode == 0, 60)
+
+
+@isolated
 def test_a_move_into_one_zone_gets_a_warning():
     with ControlPlane() as plane:
         cluster = plane.create("demo", NumberOfBrokerNodes=4, BrokerNodeGroupInfo=brokers_of("kafka", "ab"))

@@ -94,7 +94,7 @@ static int16_t reassign(struct bed *b, struct meta_ids target, bool may_change_f
 	struct alter_partition_reassignments_request q = { 1000, may_change_factor, &t, 1 };
 	struct alter_partition_reassignments_response r;
 
-	admin_alter_reassignments(ask(b, 1), &q, &r);
+	admin_alter_reassignments(ask(b, 1), &q, NULL, &r);
 	commit(b);
 	run_controller(b);
 	return r.responses[0].partitions[0].error_code;

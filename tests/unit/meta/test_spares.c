@@ -264,7 +264,7 @@ static int16_t reassign(const char *topic, const struct meta_ids *target)
 	struct alter_partition_reassignments_response response;
 
 	admin_alter_reassignments(ask(&bed, 1), &(struct alter_partition_reassignments_request){ 0, true, &asked, 1 },
-				  &response);
+				  NULL, &response);
 	commit(&bed);
 	return response.responses[0].partitions[0].error_code;
 }
