@@ -8,6 +8,8 @@
  *   its ACLs for exactly this name if the cluster has none, and no topic has the name
  *   all that apply to the name     if no ACL of the cluster applies, and no topic has the name or all may use it
  *
+ * Allow ACLs come from the topic's last point, since an earlier one may have some that were revoked in between.
+ *
  * ACLs may also have been removed just before the deletion, and so be missing from the last point. If no ACL for
  * exactly this name has been found, the points before are read.
  *
@@ -239,11 +241,17 @@ static bool choose_taken(struct backup_restore *r, const struct rules *rules, en
 
 static bool add_rules_of_backup(struct backup_restore *r, const struct source_topic *topic, struct rules *rules)
 {
+	struct backup_nodes last = { .nodes_n = 0 };
 	enum taken taken;
 
 	if (!choose_taken(r, rules, &taken))
 		return false;
-	add_rules_of_point(rules, &r->nodes, taken);
+	if (taken != TAKES_DENY && !restore_read_last_acls(r, topic, &last))
+		return false;
+	add_rules_of_point(rules, &last, taken);
+	bool is_open = rules->found == 0 && r->target.allows_without_acl;
+
+	add_rules_of_point(rules, &r->nodes, is_open ? TAKES_ALL : TAKES_DENY);
 	if (topic->stored.deleted_ms == 0)
 		return true;
 	/* Only what keeps clients out comes back from there. Without any ACL, a topic may be open or closed to all. */

@@ -217,7 +217,7 @@ bool backup_plan_restore(struct backup_restore *r)
 	if (!(r->topic ? plan_topic(r) : plan_cluster(r)))
 		return false;
 	restore_list_differences(r);
-	return true;
+	return r->topic || restore_omit_revoked(r);
 }
 
 bool restore_plan_and_check(struct backup_restore *r)

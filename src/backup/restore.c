@@ -311,6 +311,10 @@ static bool add_users(struct backup_restore *r, const struct describe_backup_res
 		return false;
 	if (!backup_decrypt_users(s, r->key, &r->users))
 		return false;
+	if (!restore_omit_revoked(r))
+		return false;
+	for (uint32_t i = 0; i < r->differences_n; i++)
+		s->port->show_difference(s->port->ctx, r->differences[i].text);
 	if (!restore_nodes(s, &r->users, "/users/"))
 		return false;
 	return finish(r);

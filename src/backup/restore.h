@@ -29,6 +29,7 @@ struct backup_restore {			/* zero but for these first members */
 	const char *topic, *new_name;	/* NULL: the whole cluster; the same name */
 	const char *time_option;	/* such as "--at 1h", as it was typed; NULL: there is none */
 	bool is_clone, is_forced, accepts_loss, accepts_shorter_retention, accepts_open_access;
+	bool restores_revoked;		/* users and ACLs are those of the point, whatever later points say */
 	int64_t offset_bump;		/* as in StartRestore */
 	struct uuid original_id;	/* not zero: which topic of that name */
 	bool means_deleted;		/* or else the last deleted one */

@@ -369,6 +369,7 @@ bool backup_load_snapshot(struct backup_source *s, struct tier_name name)
 
 	if (!ok)
 		(void)lane_fail(s, &lane);
+	s->is_snapshot_damaged = backup_is_bad_object(lane.err) || lane.err == E_VERSION;
 	if (lane.err == E_CRC || lane.err == E_BAD)
 		s->hint = "That object contains the metadata. Put back an intact copy, or move it elsewhere to use "
 			  "the previous one.";

@@ -100,6 +100,7 @@ struct backup_source {			/* zero but for these first members */
 	struct backup_fault *first_faults;	/* of those, up to BACKUP_FAULTS_KEPT */
 	uint32_t absences;		/* the faults of partitions that were erased, or not backed up yet */
 	bool has_checked_erasures;
+	bool is_snapshot_damaged;	/* that is why backup_load_snapshot() has failed, and not the store */
 	enum backup_failure failure;
 	char error[BACKUP_MESSAGE_BYTES + 400];
 	const char *hint;

@@ -86,6 +86,13 @@ enum restore_opening restore_find_opening(struct backup_restore *r);
 /* Fails if there is an opening that the request does not accept. */
 bool restore_check_access(struct backup_restore *r);
 
+/* ---- revoked.c ---- */
+
+/* For the whole cluster: takes out of r->users and r->nodes what a later point has revoked, and adds differences. */
+bool restore_omit_revoked(struct backup_restore *r);
+/* The nodes of the last point that has the topic, in the source's arena. */
+bool restore_read_last_acls(struct backup_restore *r, const struct source_topic *topic, struct backup_nodes *ret);
+
 /* ---- present.c: for a take-back ---- */
 
 struct present_topic {			/* in the source's arena */

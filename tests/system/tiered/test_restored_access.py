@@ -12,7 +12,8 @@ from harness.control import backups as managed
 from harness.control.store import control, restore
 from harness.control_plane import ControlPlane
 from harness.isolated import isolated
-from harness.tiered.backups import FAST, as_json, beside, destroy, outcome, produce, read, store_of, wait_backed_up
+from harness.tiered.backups import (FAST, KEY, as_json, beside, destroy, outcome, produce, read, store_of,
+                                    wait_backed_up, wait_for_complete_point)
 from harness.tiered.restores import differences, make_point
 
 DENY = "--topic", "salaries", "--deny-principal", "User:analytics", "--operation", "Read"
@@ -83,6 +84,66 @@ def test_a_copy_gets_a_removed_deny_and_no_revoked_allow(tiered):
         cluster.moldau("acls", "remove", *acl)
     cluster.moldau("topics", "restore", "salaries", "--as", "copy", "--at", before)
     assert own_acls(cluster, "copy") == ["User:analytics"] and own_acls(cluster, "salaries") == []
+
+
+def test_an_earlier_state_of_a_deleted_topic_gets_no_revoked_allow(tiered):
+    cluster, before = with_acls(tiered)
+    successor = "--topic", "salaries", "--allow-principal", "User:successor", "--operation", "Read"
+    cluster.moldau("acls", "add", *successor)
+    cluster.moldau("acls", "remove", *ALLOW)
+    cluster.moldau("topics", "delete", "salaries")
+    wait_backed_up(cluster)
+    for acl in DENY, successor:
+        cluster.moldau("acls", "remove", *acl)
+    cluster.moldau("topics", "restore", "salaries", "--at", before)
+    assert own_acls(cluster, "salaries") == ["User:analytics", "User:successor"]
+
+
+def with_revocations(tiered, settings):
+    """A cluster that is lost, and the time before access to it was revoked."""
+    old = tiered(settings=FAST | settings)
+    old.create_topic("salaries")
+    for user in "payroll", "leaked", "dismissed":
+        old.moldau("users", "set", user, stdin="first")
+    old.moldau("acls", "add", *ALLOW, "--allow-lockout")
+    old.moldau("acls", "add", "--group", "pay", "--allow-principal", "User:payroll", "--operation", "Read",
+               "--allow-lockout")
+    before = make_point(old)
+    for user in "leaked", "intruder":
+        old.moldau("users", "set", user, stdin="second")
+    old.moldau("users", "delete", "dismissed")
+    old.moldau("acls", "add", "--group", "pay", "--deny-principal", "User:leaked", "--operation", "Read")
+    old.moldau("acls", "add", "--topic", "salaries", "--allow-principal", "User:intruder", "--operation", "Read")
+    old.moldau("acls", "remove", *ALLOW)
+    wait_backed_up(old)
+    destroy(old)
+    return old, before
+
+
+def restored_users(cluster):
+    return {row["user"] for row in as_json(cluster, "users", "list")} & {"payroll", "leaked", "dismissed", "intruder"}
+
+
+@pytest.mark.parametrize(("allows_everyone", "guards"), [("false", []), ("true", ["Revoked:nobody"])])
+def test_an_earlier_point_brings_back_no_revoked_access(tiered, allows_everyone, guards):
+    settings = {"allow.everyone.if.no.acl.found": allows_everyone}
+    old, before = with_revocations(tiered, settings)
+    new = beside(tiered, old, settings=settings)
+    report = as_json(new, "restore", "--force", "--at", before)
+    assert {"user_revoked", "acl_revoked", "denies_added", "revocations_unknown"} <= differences(report), report
+    assert restored_users(new) == {"payroll"} and report["users_left_out"] == 0
+    assert [acl["principal"] for acl in as_json(new, "acls", "list") if acl["name"] == "salaries"] == guards
+    assert own_acls(new, "pay") == ["User:leaked", "User:payroll"]
+
+
+def test_users_that_are_added_after_a_restore_are_not_revoked_ones(tiered):
+    old, before = with_revocations(tiered, {})
+    new = beside(tiered, old)
+    new.moldau("restore", *store_of(old), "--force", "--at", before)
+    assert restored_users(new) == set()
+    wait_for_complete_point(new)
+    new.moldau("restore", *store_of(old), "--set", KEY)
+    assert restored_users(new) == {"payroll"}
 
 
 @pytest.mark.parametrize(("setting", "value", "difference"), [
