@@ -73,6 +73,8 @@ bool restore_compare_group(struct backup_source *s, const struct backup_offset *
 bool restore_topic_acls(struct backup_restore *r, const struct source_topic *topic);
 /* Adds the differences that restore_topic_acls() would, and changes no ACL. */
 bool restore_preview_acls(struct backup_restore *r, const struct source_topic *topic);
+/* For the whole cluster: takes out of r->users and r->nodes what a later point has revoked, and adds differences. */
+bool restore_omit_revoked(struct backup_restore *r);
 
 /* How the cluster would give clients more access than the original did. */
 enum restore_opening {
@@ -85,13 +87,6 @@ enum restore_opening {
 enum restore_opening restore_find_opening(struct backup_restore *r);
 /* Fails if there is an opening that the request does not accept. */
 bool restore_check_access(struct backup_restore *r);
-
-/* ---- revoked.c ---- */
-
-/* For the whole cluster: takes out of r->users and r->nodes what a later point has revoked, and adds differences. */
-bool restore_omit_revoked(struct backup_restore *r);
-/* The nodes of the last point that has the topic, in the source's arena. */
-bool restore_read_last_acls(struct backup_restore *r, const struct source_topic *topic, struct backup_nodes *ret);
 
 /* ---- present.c: for a take-back ---- */
 

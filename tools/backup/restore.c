@@ -21,6 +21,7 @@ static const struct cli_option options[] = {
 	{ "accept-loss", false, NULL, "skip the records in missing or damaged backup objects" },
 	{ "accept-shorter-retention", false, NULL, "continue even if this cluster's backup retention is shorter" },
 	{ "accept-open-access", false, NULL, "continue even if these brokers do not enforce ACLs as the original did" },
+	{ "restore-revoked-access", false, NULL, "with --config: also restore users and ACLs that were revoked later" },
 	{ "bump-offsets", true, "N", "offsets to skip before new records (default 1000000000, and 0 for a clone)" },
 	{ "topic", true, "NAME", "restore only this topic, which may have been deleted, into a running cluster" },
 	{ "as", true, "NEW", "with --topic: restore under this name" },
@@ -53,6 +54,8 @@ static const char *find_usage_error(const struct cli *c)
 		return "--bump-offsets is for an entire cluster; a single topic gets its offset gap automatically";
 	if (cli_has(c, "log-dir") && !backup_names_store(c))
 		return "--log-dir needs --config";
+	if (cli_has(c, "restore-revoked-access") && !backup_names_store(c))
+		return "--restore-revoked-access needs --config";
 	if (cli_has(c, "force") && (cli_has(c, "clone") || (cli_has(c, "topic") && backup_names_store(c))))
 		return "--force cannot be used with --clone, or with both --topic and --config";
 	if (cli_time(c, "until", 1) <= 0 || cli_time(c, "at", 1) <= 0)
@@ -169,6 +172,7 @@ static int restore_by_command(const struct cli *c)
 		.is_forced = cli_has(c, "force"),
 		.accepts_loss = cli_has(c, "accept-loss"),
 		.accepts_open_access = cli_has(c, "accept-open-access"),
+		.restores_revoked = cli_has(c, "restore-revoked-access"),
 		.accepts_shorter_retention = cli_has(c, "accept-shorter-retention"),
 	};
 

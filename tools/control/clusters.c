@@ -441,6 +441,7 @@ static const struct cli_option options[] = {
 	{ "dry-run", false, NULL,
 	  "configure, restore: only show the changes (configure), or list and read the entire backup (restore)" },
 	{ "clone", false, NULL, "restore: restore as a second cluster, which never modifies the original's objects" },
+	{ "restore-revoked-access", false, NULL, "restore: also restore users and ACLs that were revoked later" },
 	{ "accept-loss", false, NULL, "restore: skip the records in missing or damaged backup objects" },
 	{ "bump-offsets", true, "N",
 	  "restore: offsets to skip before new records (default 1000000000, and 0 for a clone)" },

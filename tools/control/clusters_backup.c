@@ -479,9 +479,13 @@ static json_t *build_restore_request(const struct clusters_command *cmd, bool ha
 	json_t *changes = clusters_build_create_request(cmd, !has_original);
 
 	json_object_del(changes, "clusterName");
-	return json_pack("{s:s, s:o, s:b, s:b, s:b, s:b}", "clusterName", cmd->name, "provisioned", changes, "clone",
-			 cli_has(c, "clone"), "force", cli_has(c, "force"), "acceptLoss", cli_has(c, "accept-loss"),
-			 "withoutUsers", cli_has(c, "without-users"));
+	json_t *request = json_pack("{s:s, s:o, s:b, s:b, s:b, s:b}", "clusterName", cmd->name, "provisioned", changes,
+				    "clone", cli_has(c, "clone"), "force", cli_has(c, "force"), "acceptLoss",
+				    cli_has(c, "accept-loss"), "withoutUsers", cli_has(c, "without-users"));
+
+	if (cli_has(c, "restore-revoked-access"))
+		json_object_set_new(request, "restoreRevokedAccess", json_true());
+	return request;
 }
 
 int clusters_restore(const struct clusters_command *cmd)

@@ -104,6 +104,8 @@ static void add_restore_options(const char **argv, size_t n, const json_t *resto
 		argv[n++] = "--accept-loss";
 	if (json_is_true(restore_get_accept_open_access(restore)))
 		argv[n++] = "--accept-open-access";
+	if (json_is_true(record_get(restore, "restoreRevokedAccess")))
+		argv[n++] = "--restore-revoked-access";
 	argv[n] = "--accept-shorter-retention";	/* it has the original's, unless the request names another */
 }
 

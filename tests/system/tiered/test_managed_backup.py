@@ -131,7 +131,7 @@ def test_a_deletion_makes_a_last_point_and_earlier_ones_stay():
         key.rename("key")
         assert "backup.key, is missing" in failure(plane, "restore", "shop", "--force") and not key.exists()
         Path("key").rename(key)
-        new = launch(plane, "restore", "shop", "--force", "--at", before)
+        new = launch(plane, "restore", "shop", "--force", "--at", before, "--restore-revoked-access")
         assert "alice" in new.moldau("users", "list")
         new.moldau("produce", "orders", stdin="four\n")
         assert read(new, 3) == "one\ntwo\nfour\n"

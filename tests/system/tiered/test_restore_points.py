@@ -91,9 +91,10 @@ def test_a_point_has_what_later_mistakes_have_removed(tiered):
     destroy(old)
 
     new = beside(tiered, old)
-    report = as_json(new, "restore", *store_of(old), "--force", "--at", before, "--set", KEY)
+    report = as_json(new, "restore", *store_of(old), "--force", "--at", before, "--set", KEY,
+                     "--restore-revoked-access")
     assert report["is_exact"] and report["time_ms"] <= int(before)
-    assert differences(report) == {"retention_paused", "offset_gap"}
+    assert differences(report) == {"retention_paused", "offset_gap", "revocations_unknown"}
     assert (read(new, "orders"), read(new, "payroll"), read_table(new, "table")) == (records, records, good)
     assert (committed(new, "payroll"), share_start(new)) == (2, 1)
     assert "User:alice" in new.moldau("acls", "list").stdout

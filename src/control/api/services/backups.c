@@ -70,6 +70,7 @@ const struct shape restore_backup_shape[] = {
 	FLAG("clone"),
 	FLAG("force"),
 	FLAG("acceptLoss"),
+	FLAG("restoreRevokedAccess"),
 	FLAG("withoutUsers"),
 	{ 0 },
 };
