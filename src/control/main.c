@@ -742,6 +742,21 @@ static void keep_key_as_default(const char *key_file)
 	mem_free(key);
 }
 
+/* A file may be older than the revocation of a key. A bucket that fails must not keep the file from being restored. */
+static json_t *fetch_newest_copy(struct daemon *d, const json_t *backup, struct copy_request request)
+{
+	char why[CONTROL_WHY_BYTES];
+
+	request.state_id = backup_find_state_id(backup);
+	if (!d->tiered_storage || !request.state_id)
+		return NULL;
+	json_t *copy = copies_fetch(d->loop, d->tiered_storage, &request, why);
+
+	if (!copy)
+		fprintf(stderr, "The bucket does not tell what was revoked after this backup: %s\n", why);
+	return copy;
+}
+
 static bool restore_state(struct daemon *d, char *why)
 {
 	const struct options *o = &d->options;
@@ -749,10 +764,12 @@ static bool restore_state(struct daemon *d, char *why)
 	const struct copy_request request = { o->restore_from_bucket, key_file, d->chosen_key.secret };
 	json_t *backup = o->restore ? backup_load(o->restore, why) :
 				      copies_fetch(d->loop, d->tiered_storage, &request, why);
-	bool succeeded = backup && backup_restore(d->loop, &d->store_address, backup, why);
+	json_t *newest = backup && o->restore ? fetch_newest_copy(d, backup, request) : NULL;
+	bool succeeded = backup && backup_restore(d->loop, &d->store_address, backup, newest, why);
 
 	if (succeeded && o->backup_key_file && !o->store)
 		keep_key_as_default(o->backup_key_file);
+	json_decref(newest);
 	json_decref(backup);
 	return succeeded;
 }

@@ -374,8 +374,8 @@ static void print_login(const char *kind, const char *name, const char *id)
 	json_decref(text);
 }
 
-/* Only the lost state knew which of them were revoked since, so all are listed. */
-static void report_logins(json_t *records)
+/* Only the lost state knew which of them were revoked since then, so all are listed. */
+static void report_logins(json_t *records, const char *time)
 {
 	const char *path, *id;
 	json_t *record;
@@ -383,14 +383,72 @@ static void report_logins(json_t *records)
 	json_object_foreach(records, path, record) {
 		enum store_table table = store_parse_path(path, &id);
 
-		if (table == STORE_KEYS)
+		if (table == STORE_KEYS || table == STORE_ROLES)
 			print_login(key_json_trust_policy(record) ? "role" : "access key", key_get_name(record), id);
 		else if (table == STORE_SECRETS && secret_get_user_name(record)[0])
 			print_login("user", secret_get_user_name(record), "");
 	}
-	fputs("These identities can now authenticate with the secrets that they had at the time of the backup. If you "
-	      "have revoked or changed any of them since, do so again.\n",
-	      stderr);
+	fprintf(stderr,
+		"These identities can now authenticate with the secrets that they had at %.24s. If you have revoked or "
+		"changed any of them since, do so again.\n",
+		time);
+}
+
+static bool grants_access(enum store_table table)
+{
+	return table == STORE_KEYS || table == STORE_ROLES || table == STORE_PROVIDERS || table == STORE_SECRETS;
+}
+
+/* Disassociating a secret is how its password is revoked. */
+static void follow_cluster(json_t *cluster, const json_t *later)
+{
+	json_t *arns = record_get(cluster, "scramSecrets");
+	const json_t *later_arns = record_get(later, "scramSecrets");
+
+	for (size_t i = json_array_size(arns); i-- > 0;) {
+		bool is_associated = false;
+
+		for (size_t k = 0; k < json_array_size(later_arns); k++)
+			is_associated |= json_equal(json_array_get(arns, i), json_array_get(later_arns, k));
+		if (!is_associated)
+			json_array_remove(arns, i);
+	}
+}
+
+/* Credentials that only the later state has are not added: an intruder's may be the reason for the restore. */
+static void follow_revocations(json_t *records, const json_t *later_records)
+{
+	const char *path;
+	json_t *record;
+	void *next;
+
+	json_object_foreach_safe(records, next, path, record) {
+		json_t *later = json_object_get(later_records, path);
+
+		if (find_table(path) == STORE_CLUSTERS && later)
+			follow_cluster(record, later);
+		else if (grants_access(find_table(path)) && later)
+			json_object_set(records, path, later);
+		else if (grants_access(find_table(path)))
+			json_object_del(records, path);
+	}
+}
+
+static bool is_later_state(const json_t *later, const json_t *backup)
+{
+	return later && !find_problem(later) &&
+	       strcmp(record_text(later, "creationTime"), record_text(backup, "creationTime")) > 0;
+}
+
+const char *backup_find_state_id(const json_t *backup)
+{
+	const char *path;
+	json_t *record;
+
+	json_object_foreach(record_get(backup, "records"), path, record)
+		if (find_table(path) == STORE_AUTHORITIES && authority_json_state_id(record))
+			return authority_get_state_id(record);
+	return NULL;
 }
 
 /* The control plane that made the backup may still run, and its copies in the bucket must stay its own. */
@@ -409,7 +467,8 @@ static void renew_state_id(json_t *records)
 	}
 }
 
-bool backup_restore(struct loop_os *loop, const struct store_address *store, json_t *backup, char *why)
+bool backup_restore(struct loop_os *loop, const struct store_address *store, json_t *backup, const json_t *newest,
+		    char *why)
 {
 	json_t *records = record_get(backup, "records");
 
@@ -418,7 +477,10 @@ bool backup_restore(struct loop_os *loop, const struct store_address *store, jso
 		return false;
 	}
 	struct session s = { .loop = loop, .store = store, .batch = json_array(), .why = why };
+	const json_t *known = is_later_state(newest, backup) ? newest : backup;
 
+	if (known != backup)
+		follow_revocations(records, record_get(newest, "records"));
 	renew_state_id(records);
 	s.client = store_connect(store, TIMEOUT_S * 1000, &(struct q_events){ 0 }, NULL);
 	bool succeeded = read_store(&s) && check_store_is_new(&s, records);
@@ -428,7 +490,7 @@ bool backup_restore(struct loop_os *loop, const struct store_address *store, jso
 	if (succeeded)
 		succeeded = write_last_batch(&s, records);
 	if (succeeded) {
-		report_logins(records);
+		report_logins(records, record_text(known, "creationTime"));
 		report("restored", backup);	/* scripts read the last line */
 	}
 	q_close(s.client);

@@ -14,8 +14,14 @@
 
 /* Both run the loop until they are done, and report to stderr. False: why (CONTROL_WHY_BYTES) has the reason. */
 bool backup_create(struct loop_os *loop, const struct store_address *store, const char *path, char *why);
-/* An interrupted restore can be repeated. Replicas that use the store exit or stand by, and then load it anew. */
-bool backup_restore(struct loop_os *loop, const struct store_address *store, json_t *backup, char *why);
+/*
+ * An interrupted restore can be repeated. Replicas that use the store exit or stand by, and then load it anew. `newest`
+ * is another backup of the same state, or NULL. If it is later, what it has revoked or changed is so in the result too.
+ */
+bool backup_restore(struct loop_os *loop, const struct store_address *store, json_t *backup, const json_t *newest,
+		    char *why);
+/* The id under which the bucket has copies of this state; NULL: it has none. */
+const char *backup_find_state_id(const json_t *backup);
 
 /* Of a cluster's record: after a restore, its pending write of the live settings would replace newer ones. */
 bool backup_must_wait_for(const json_t *cluster);

@@ -156,6 +156,41 @@ def test_an_interrupted_restore_leaves_a_state_that_still_counts_as_lost():
 
 
 @isolated
+def test_an_older_file_brings_back_nothing_that_the_bucket_shows_as_revoked():
+    os.mkdir("bucket")
+    Path("tier.conf").write_text(f"rsm.config.storage.root={os.path.abspath('bucket')}\n")
+    Path("key").write_text("k" * 32 + "\n")
+    bucket = "--tiered-storage", os.path.abspath("tier.conf"), "--backup-key-file", os.path.abspath("key")
+    policy = [{"Effect": "Allow", "Action": "kafka:List*", "Resource": "*"}]
+    with ControlPlane(*bucket) as plane:
+        def newest_copy():
+            shutil.rmtree("trial", ignore_errors=True)
+            return plane.run(f"{BUILD}/moldau-control", "--data-dir", "trial", *bucket, "--restore-from-bucket",
+                             "auto").stderr
+
+        arn = plane.create("demo", **ONE_BROKER, EncryptionInfo={"EncryptionInTransit": {"ClientBroker": "TLS"}},
+                           ClientAuthentication={"Sasl": {"Scram": {"Enabled": True}}}).arn
+        secret = plane.client("secretsmanager").create_secret(
+            Name="app", SecretString='{"username": "app", "password": "leaked"}')["ARN"]
+        plane.msk.batch_associate_scram_secret(ClusterArn=arn, SecretArnList=[secret])
+        kept, revoked = plane.create_key("kept", policy), plane.create_key("revoked", policy)
+        wait_for("a copy", lambda: "access keys 3" in newest_copy(), 60)
+        assert control(plane, "--backup", "state.json").returncode == 0
+        plane.client("secretsmanager").put_secret_value(
+            SecretId=secret, SecretString='{"username": "app", "password": "replaced"}')
+        plane.msk.batch_disassociate_scram_secret(ClusterArn=arn, SecretArnList=[secret])
+        assert plane.run(f"{BUILD}/moldau", "access-keys", "revoke", revoked["accessKeyId"]).returncode == 0
+        wait_for("a later copy", lambda: "access keys 2" in newest_copy(), 60)
+        plane.stop()
+        shutil.rmtree(f"{plane.dir}/store")
+        assert control(plane, *bucket, "--restore", os.path.abspath("state.json")).returncode == 0
+        plane.start()
+        assert [plane.request("GET", "/v1/clusters", key=key)[0] for key in (kept, revoked)] == [200, 403]
+        assert "replaced" in plane.client("secretsmanager").get_secret_value(SecretId=secret)["SecretString"]
+        assert plane.msk.list_scram_secrets(ClusterArn=arn)["SecretArnList"] == []
+
+
+@isolated
 def test_the_state_is_backed_up_to_the_bucket_and_restored_from_there():
     def copies():
         return sorted(Path("bucket").glob("control-plane/*/*"))
