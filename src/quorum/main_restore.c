@@ -92,6 +92,7 @@ static void print_logins(const struct coord *tree)
 	if (printed > 0)
 		puts("These can log in after the restore, with the secrets that they had when the copy was made. "
 		     "If you have removed or changed any of them since, do that again.");
+	puts("The ACLs are those of the copy. If you have taken a permission away since, do that again.");
 }
 
 int main_restore(struct loop_os *loop, struct disk *d, const struct node_config *conf, const char *path,

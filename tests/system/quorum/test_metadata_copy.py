@@ -46,7 +46,7 @@ def test_a_cluster_goes_on_after_its_whole_quorum_is_lost(replicated, tmp_path):
     settings = zip(words[::2], words[1::2], strict=True)
     (tmp_path / "quorum.conf").write_text("".join(f"{option[2:]}={value}\n" for option, value in settings))
     printed = run(PUT_BACK, nodes[2], tmp_path)
-    assert "  user alice\n" in printed and "user bob" not in printed
+    assert "  user alice\n" in printed and "user bob" not in printed and "The ACLs are those of the copy" in printed
     for number in 2, 1, 3:
         nodes[number].start()
     cluster.quorum.settled([1, 2, 3])
