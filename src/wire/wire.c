@@ -14,6 +14,9 @@
 #include "wire/cursor.h"
 #include "wire/wire_obj.h"
 
+/* For what runs once for each field, where a call costs more than the work. */
+#define INLINE inline __attribute__((always_inline))
+
 const struct wire_plan *wire_plan(const struct wire_type *t, int version)
 {
 	must(wire_has(t, version));
@@ -107,7 +110,7 @@ struct reader {
 
 static int get_struct(struct reader *r, const struct wire_type *t, uint8_t *obj);
 
-static int get_scalar(struct cursor *c, unsigned kind, uint8_t *m)
+static INLINE int get_scalar(struct cursor *c, unsigned kind, uint8_t *m)
 {
 	uint8_t v8;
 	uint16_t v16;
@@ -171,7 +174,7 @@ static inline int get_len(struct cursor *c, bool compact, bool small, int32_t *r
 	return *ret >= -1 ? OK : E_BAD;
 }
 
-static int get_view(struct cursor *c, unsigned kind, bool compact, bool nullable, uint8_t *m)
+static INLINE int get_view(struct cursor *c, unsigned kind, bool compact, bool nullable, uint8_t *m)
 {
 	int32_t len;
 	const uint8_t *p = NULL;
@@ -221,7 +224,7 @@ static size_t elem_min(const struct wire_field *f, bool compact, int version)
 	return elem_size(f);
 }
 
-static int get_elem(struct reader *r, const struct wire_field *f, bool compact, bool nullable,
+static INLINE int get_elem(struct reader *r, const struct wire_field *f, bool compact, bool nullable,
 		    uint8_t *m)
 {
 	if (f->kind < WIRE_STRING)
@@ -257,7 +260,7 @@ static int get_array(struct reader *r, const struct wire_field *f, bool compact,
 	return OK;
 }
 
-static int get_field(struct reader *r, const struct wire_field *f, bool flexible, bool nullable,
+static INLINE int get_field(struct reader *r, const struct wire_field *f, bool flexible, bool nullable,
 		     uint8_t *obj)
 {
 	bool compact = flexible && !(f->flags & WIRE_INFLEXIBLE);
@@ -406,14 +409,14 @@ static void fail(struct writer *w, int err)
 		w->err = err;
 }
 
-static void put(struct writer *w, const void *p, size_t n)
+static INLINE void put(struct writer *w, const void *p, size_t n)
 {
 	if (w->p && n > 0)
 		memcpy(w->p + w->n, p, n);
 	w->n += n;
 }
 
-static void put_be(struct writer *w, uint64_t v, size_t n)
+static INLINE void put_be(struct writer *w, uint64_t v, size_t n)
 {
 	v = __builtin_bswap64(v << (64 - 8 * n));
 	if (w->p)
@@ -421,22 +424,24 @@ static void put_be(struct writer *w, uint64_t v, size_t n)
 	w->n += n;
 }
 
-static void put_uvarint(struct writer *w, uint32_t v)
+static INLINE void put_uvarint(struct writer *w, uint32_t v)
 {
 	for (; v >= 0x80; v >>= 7)
 		put_be(w, (v & 0x7f) | 0x80, 1);
 	put_be(w, v, 1);
 }
 
-static void put_len(struct writer *w, int32_t n, bool compact, bool small)
+static INLINE void put_len(struct writer *w, int32_t n, bool compact, bool small)
 {
 	if (compact)
 		put_uvarint(w, (uint32_t)n + 1);
+	else if (small)
+		put_be(w, (uint64_t)(int64_t)n, 2);
 	else
-		put_be(w, (uint64_t)(int64_t)n, small ? 2 : 4);
+		put_be(w, (uint64_t)(int64_t)n, 4);
 }
 
-static void put_scalar(struct writer *w, unsigned kind, const uint8_t *m)
+static INLINE void put_scalar(struct writer *w, unsigned kind, const uint8_t *m)
 {
 	uint16_t v16;
 	uint32_t v32;
@@ -477,7 +482,7 @@ static void put_gap(struct writer *w, const struct bytes *b)
 	w->gaps[w->ngaps++] = (struct wire_gap){ w->n, b->len, b };
 }
 
-static void put_view(struct writer *w, unsigned kind, bool compact, bool nullable, const uint8_t *m)
+static INLINE void put_view(struct writer *w, unsigned kind, bool compact, bool nullable, const uint8_t *m)
 {
 	struct bytes b;
 
@@ -501,7 +506,7 @@ static void put_view(struct writer *w, unsigned kind, bool compact, bool nullabl
 
 static void put_struct(struct writer *w, const struct wire_type *t, const uint8_t *obj);
 
-static void put_elem(struct writer *w, const struct wire_field *f, bool compact, bool nullable,
+static INLINE void put_elem(struct writer *w, const struct wire_field *f, bool compact, bool nullable,
 		     const uint8_t *m)
 {
 	if (f->kind < WIRE_STRING)
@@ -512,7 +517,7 @@ static void put_elem(struct writer *w, const struct wire_field *f, bool compact,
 		put_struct(w, f->sub, m);
 }
 
-static void put_field(struct writer *w, const struct wire_field *f, bool flexible, bool nullable,
+static INLINE void put_field(struct writer *w, const struct wire_field *f, bool flexible, bool nullable,
 		      const uint8_t *obj)
 {
 	bool compact = flexible && !(f->flags & WIRE_INFLEXIBLE);
