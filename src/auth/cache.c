@@ -86,8 +86,15 @@ void auth_cache_begin_changes(struct auth_cache *m)
 {
 	buf_release(&m->changes);
 	buf_init(&m->changes, CHANGES_BYTES_MAX);
-	m->changes_n = 0;
+	m->changes_n = m->written_n = 0;
 	m->has_snapshot = true;
+}
+
+void auth_cache_count_publication(struct auth_cache *m)
+{
+	m->written_n += m->changes_n;
+	if (m->written_n >= AUTH_WRITTEN_CHANGES_MAX)
+		m->has_snapshot = false;
 }
 
 int auth_cache_apply(struct auth_cache *m, struct auth_origin origin, struct bytes value)

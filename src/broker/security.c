@@ -149,6 +149,7 @@ int security_publish(struct role_env *env, struct auth_cache *cache)
 	if (err != OK)
 		return err;
 	must(auth_state_update(s->state, bytes_of_buf(&cache->changes)));
+	auth_cache_count_publication(cache);
 	s->generation = atomic_fetch_add(bell_word(env->bells, BELL_SECURITY_GEN), 1) + 1;
 	return OK;
 }

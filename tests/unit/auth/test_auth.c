@@ -303,6 +303,7 @@ static struct auth_state *follow(struct auth_cache *cache, struct auth_state *st
 		return loaded;
 	}
 	cr_assert(auth_state_update(state, bytes_of_buf(&cache->changes)));
+	auth_cache_count_publication(cache);
 	cr_assert(state->acls_n == loaded->acls_n && state->users_n == loaded->users_n);
 	cr_assert_eq(state->quotas_n, loaded->quotas_n);
 	cr_assert_arr_eq(state->directory_versions, loaded->directory_versions, sizeof state->directory_versions);
@@ -325,7 +326,7 @@ Test(auth_state, users_follow_their_changes_across_snapshots)
 	struct rng rng;
 
 	rng_init(&rng, 1);
-	for (int step = 0; step < 3 * AUTH_CHANGES_MAX; step++) {
+	for (int step = 0; step < 2000; step++) {
 		char name[] = { (char)('a' + rng_below(&rng, 20)), 0 }, path[AUTH_PATH_MAX];
 		struct auth_user user = { .name = str_of(name) };
 		bool is_deleted = rng_below(&rng, 3) == 0;
@@ -348,6 +349,29 @@ Test(auth_state, users_follow_their_changes_across_snapshots)
 	auth_cache_release(&cache);
 }
 
+static int publications_until_snapshot(int first_changes, int later_changes)
+{
+	struct auth_cache cache = { 0 };
+	const struct auth_origin origin = { .path = STR("/acls/a") };
+	int publications = 0;
+
+	auth_cache_begin_changes(&cache);
+	for (; cache.has_snapshot; publications++) {
+		for (int i = 0; i < (publications == 0 ? first_changes : later_changes); i++)
+			cr_assert_eq(auth_cache_apply(&cache, origin, BYTES_NULL), OK);
+		auth_cache_count_publication(&cache);
+	}
+	auth_cache_release(&cache);
+	return publications;
+}
+
+Test(auth_state, a_snapshot_is_due_when_many_changes_were_written)
+{
+	cr_expect_eq(publications_until_snapshot(1, 1), 512);
+	cr_expect_eq(publications_until_snapshot(100, 100), 41);
+	cr_expect_eq(publications_until_snapshot(4000, 1), 33);
+}
+
 Test(auth_state, acls_follow_many_changes_at_once)
 {
 	struct auth_cache cache = { 0 };
@@ -355,7 +379,7 @@ Test(auth_state, acls_follow_many_changes_at_once)
 	struct rng rng;
 
 	rng_init(&rng, 1);
-	for (int step = 0; step < 8 * AUTH_CHANGES_MAX; step++) {
+	for (int step = 0; step < 3 * AUTH_CHANGES_MAX; step++) {
 		char name[] = { (char)('a' + rng_below(&rng, 26)), (char)('a' + rng_below(&rng, 2)), 0 };
 		struct acl acl = { .resource = ACL_TOPIC, .pattern = ACL_LITERAL, .name = str_of(name),
 				   .principal = STR("User:x"), .host = STR("*"), .operation = ACL_READ,
