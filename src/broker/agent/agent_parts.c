@@ -1,5 +1,6 @@
 /* agent_parts.c - replicas hosted by this broker: slots of the table, leadership; see agent.h. */
 #include "base/assert.h"
+#include "base/mem.h"
 #include "base/minmax.h"
 #include "base/text.h"
 #include "broker/agent/agent.h"
@@ -374,13 +375,38 @@ static void keep_other_history(struct agent *a, uint32_t slot)
 		part_request_discard(table, slot);
 }
 
+/* By slot, or NULL. These are only hints, which save a search by name for nearly every replica. */
+static const struct meta_topic **list_slot_topics(const struct meta *m, uint32_t slots)
+{
+	const struct meta_topic **topics = (const struct meta_topic **)mem_alloc(slots * sizeof(struct meta_topic *));
+
+	for (uint32_t i = 0; i < m->topics_n; i++) {
+		const struct meta_topic *t = m->topics[i];
+
+		for (int32_t k = 0; k < t->parts_n; k++)
+			if (t->parts[k].slot < slots)
+				topics[t->parts[k].slot] = t;
+	}
+	return topics;
+}
+
+static const struct meta_topic *find_topic(const struct meta *m, const char *directory, const struct meta_topic *hint)
+{
+	if (hint && strcmp(meta_topic_directory(hint), directory) == 0)
+		return hint;
+	return meta_topic_by_directory(m, str_of(directory));
+}
+
 void agent_parts_gone(struct agent *a)
 {
 	struct part_table *table = a->env->table;
 
 	agent_reopen_for_backup(a);
+	uint32_t slots = part_slots_end(table);
+	const struct meta_topic **hints = list_slot_topics(a->m, slots);
+
 	a->keeps_deleted = false;
-	for (uint32_t slot = 0; slot < part_slots_end(table); slot++) {
+	for (uint32_t slot = 0; slot < slots; slot++) {
 		enum part_state s = part_slot_state(table, slot);
 		struct part_key key;
 
@@ -388,7 +414,7 @@ void agent_parts_gone(struct agent *a)
 		if (s == PART_FREE || s == PART_DELETING)
 			continue;
 		part_slot_key(table, slot, &key);
-		const struct meta_topic *t = meta_topic_by_directory(a->m, str_of(key.topic));
+		const struct meta_topic *t = find_topic(a->m, key.topic, hints[slot]);
 
 		if (!agent_replica_is_gone(a, t, key.partition) && (t->version < 0 || uuid_eq(&t->id, &key.topic_id)) &&
 		    !agent_is_from_before_undeletion(a, t, slot))
@@ -403,4 +429,5 @@ void agent_parts_gone(struct agent *a)
 		part_slot_delete(table, slot);
 		bell_mark(a->env->bells, PROC_STORAGE, slot);
 	}
+	mem_free((void *)hints);
 }
