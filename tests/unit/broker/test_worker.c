@@ -425,6 +425,40 @@ Test(worker, list_offsets)
 	end(&e);
 }
 
+Test(worker, list_offsets_refuses_a_repeated_partition_once)
+{
+	enum { MANY = 300 };
+	struct we e;
+	struct list_offsets_request_list_offsets_partition asked[MANY];
+	struct list_offsets_request_list_offsets_topic topics[] = {
+		{ .name = STR("t"), .partitions = asked, .partitions_n = MANY },
+		{ .name = STR("other"), .partitions = asked, .partitions_n = MANY },
+		{ .name = STR("t"), .partitions = asked + MANY - 2, .partitions_n = 2 },
+	};
+	struct list_offsets_request m = { .replica_id = -1, .topics = topics, .topics_n = 3 };
+	struct list_offsets_response a;
+
+	we_up(&e);
+	begin();
+	struct net_conn *c = env_client(&e);
+
+	for (int i = 0; i < MANY; i++) {
+		wire_init(&wire_list_offsets_request_list_offsets_partition, &asked[i]);
+		asked[i].partition_index = i;
+		asked[i].timestamp = -1;
+	}
+	ask(c, API_KEY_LIST_OFFSETS, 6, &m);
+	env_turn(&e);
+	cr_assert(answer(c, API_KEY_LIST_OFFSETS, 6, &a));
+	cr_assert(a.topics_n == 3 && a.topics[0].partitions_n == MANY && a.topics[1].partitions_n == MANY);
+	cr_expect_eq(a.topics[2].partitions_n, 0);
+	for (int i = 0; i < MANY; i++) {
+		cr_expect_eq(a.topics[0].partitions[i].error_code == KAFKA_INVALID_REQUEST, i >= MANY - 2, "%d", i);
+		cr_expect_eq(a.topics[1].partitions[i].error_code, KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+	}
+	end(&e);
+}
+
 Test(worker, api_versions)
 {
 	struct we e;

@@ -7,9 +7,9 @@
  * A search that waits for tiered data is passed over, so that those of all partitions wait at the same time.
  */
 #include <stddef.h>
-#include <stdlib.h>
 
 #include "base/minmax.h"
+#include "base/sip.h"
 #include "broker/tier_client/tier_read.h"
 #include "broker/worker/api/api.h"
 #include "broker/worker/api/replication.h"
@@ -588,6 +588,14 @@ static bool list_old_style_offsets(struct list *l)
 	return true;
 }
 
+static bool has_errors(const struct list *l)
+{
+	for (uint32_t i = 0; i < l->n; i++)
+		if (l->items[i].a->error_code != KAFKA_NONE)
+			return true;
+	return false;
+}
+
 static void run(struct list *l)
 {
 	for (; l->next < l->n && l->q->conn; step(l))
@@ -602,6 +610,7 @@ static void run(struct list *l)
 		}
 		return;
 	}
+	l->q->errors.are_none = !has_errors(l);
 	if (!l->q->conn)
 		req_no_answer(l->q);
 	else if (l->q->version == 0 && !list_old_style_offsets(l))
@@ -612,35 +621,42 @@ static void run(struct list *l)
 
 /* ---- the request ---------------------------------------------------------------------------- */
 
-static int by_place(const void *x, const void *y)
+static bool is_same_partition(const struct item *a, const struct item *b)
 {
-	const struct item *a = *(struct item *const *)x, *b = *(struct item *const *)y;
-	int c = str_cmp(a->topic, b->topic);
-
-	return c != 0 ? c : (a->partition > b->partition) - (a->partition < b->partition);
+	return a->partition == b->partition && str_eq(a->topic, b->topic);
 }
 
-static int by_place_in_order(const void *x, const void *y)
-{
-	const struct item *a = *(struct item *const *)x, *b = *(struct item *const *)y;
-	int c = by_place(x, y);
-
-	return c != 0 ? c : (a > b) - (a < b);
-}
-
+/* By a hash table with linear probing. */
 static bool mark_twice(struct list *l)
 {
-	struct item **v = arena_array(&l->q->arena, l->n + 1, sizeof(struct item *));
+	uint32_t slots = 2 * l->n + 1;
+	struct item **table = arena_array(&l->q->arena, slots, sizeof(struct item *));
+	struct rng *rng = &l->q->w->env->rng;
+	struct sip_key key;
+	struct sip topic = { 0 };
 
-	if (!v)
-		return false;
-	for (uint32_t i = 0; i < l->n; i++)
-		v[i] = &l->items[i];
-	qsort(v, l->n, sizeof(struct item *), by_place_in_order);
-	for (uint32_t i = 1; i < l->n; i++)
-		if (by_place(&v[i - 1], &v[i]) == 0)
-			v[i - 1]->twice = v[i]->twice = v[i]->again = true;
-	return true;
+	key.a = rng_next(rng);
+	key.b = rng_next(rng);
+	for (uint32_t i = 0; table && i < l->n; i++) {
+		struct item *it = &l->items[i];
+
+		if (i == 0 || it->topic.p != it[-1].topic.p) {	/* a name may have 32 KiB and many partitions */
+			topic = sip_begin(&key);
+			sip_more(&topic, it->topic.p, (size_t)it->topic.len);
+		}
+		struct sip hash = topic;
+
+		sip_more(&hash, &it->partition, sizeof it->partition);
+		uint32_t at = (uint32_t)sip_end(hash) % slots;
+
+		while (table[at] && !is_same_partition(table[at], it))
+			at = (at + 1) % slots;
+		if (table[at])
+			table[at]->twice = it->twice = it->again = true;
+		else
+			table[at] = it;
+	}
+	return table != NULL;
 }
 
 /* A partition that was asked for twice is answered once, where it came first. */
@@ -684,7 +700,7 @@ static bool make(struct list *l)
 
 		ta->name = m->topics[t].name;
 		ta->partitions_n = m->topics[t].partitions_n > 0 ? m->topics[t].partitions_n : 0;
-		ta->partitions = arena_array(arena, (size_t)ta->partitions_n + 1, sizeof *ta->partitions);
+		ta->partitions = arena_array(arena, (size_t)ta->partitions_n, sizeof *ta->partitions);
 		if (!ta->partitions)
 			return false;
 		for (int32_t i = 0; i < ta->partitions_n; i++) {
