@@ -14,7 +14,8 @@
  * In a commit of offsets, the listener's byte may have the flags in FORWARD_COMMIT_FLAGS.
  *
  * status: 0 answer; 1 no answer is to be sent (the worker closes the client's connection);
- * 2 the peer cannot serve now (the worker answers the API's own retriable error).
+ * 2 the peer cannot serve now (the worker answers the API's own retriable error);
+ * 3 a large answer without any error code, which the worker need not decode (worker/traffic/errors.h).
  */
 #ifndef BROKER_FORWARD_H
 #define BROKER_FORWARD_H
@@ -37,6 +38,6 @@ enum forward_notice {
 	FORWARD_IS_FULL = 1,		/* unread responses fill the worker's memory */
 };
 
-enum forward_status { FORWARD_ANSWER = 0, FORWARD_CLOSE = 1, FORWARD_LATER = 2 };
+enum forward_status { FORWARD_ANSWER = 0, FORWARD_CLOSE = 1, FORWARD_LATER = 2, FORWARD_ANSWER_WITHOUT_ERRORS = 3 };
 
 #endif

@@ -36,7 +36,7 @@
 #define FD_ORDER (FD_LAST + 1)		/* a new process reads here which child it is */
 
 /* Of descriptors, role names and messages between the processes: changed with any of them. */
-#define HOST_LAYOUT 3
+#define HOST_LAYOUT 4
 /* In the environment of a supervisor that takes over from the one before it: path of the list. */
 #define HOST_HANDOVER "MOLDAU_HANDOVER"
 

@@ -10,8 +10,10 @@
 /* ---- facts --------------------------------------------------------------------------------- */
 
 /* One code point of UTF-8 at *at; malformed bytes count as U+FFFD, one each. */
-static uint32_t code_point(struct str t, int32_t *at)
+static inline uint32_t code_point(struct str t, int32_t *at)
 {
+	if ((uint8_t)t.p[*at] < 0x80)
+		return (uint8_t)t.p[(*at)++];
 	size_t len;
 	uint32_t c = utf8_decode_lenient(t.p + *at, (size_t)(t.len - *at), &len);
 

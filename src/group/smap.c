@@ -30,21 +30,27 @@ void smap_release(struct smap *m)
 	*m = (struct smap){ .seed = m->seed };
 }
 
-struct smap_node *smap_find(const struct smap *m, struct str key)
+static struct smap_node *find_hashed(const struct smap *m, struct str key, uint64_t hash)
 {
-	if (!m->n)
-		return NULL;
-	uint64_t h = hash_text(m->seed, key);
-
-	for (struct smap_node *n = m->slot[h & (m->slots - 1)]; n; n = n->next)
-		if (n->hash == h && str_eq(n->key, key))
+	for (struct smap_node *n = m->slot[hash & (m->slots - 1)]; n; n = n->next)
+		if (n->hash == hash && str_eq(n->key, key))
 			return n;
 	return NULL;
 }
 
-static void grow(struct smap *m)
+struct smap_node *smap_find(const struct smap *m, struct str key)
 {
-	uint32_t slots = m->slots ? m->slots * 2 : 8;
+	return m->n > 0 ? find_hashed(m, key, hash_text(m->seed, key)) : NULL;
+}
+
+void smap_reserve(struct smap *m, uint32_t nodes)
+{
+	uint32_t slots = m->slots ? m->slots : 8;
+
+	if (nodes <= m->slots)
+		return;
+	while (slots < nodes)
+		slots *= 2;
 	struct smap_node **v = mem_alloc(slots * sizeof *v);
 
 	for (uint32_t i = 0; i < m->slots; i++)
@@ -58,17 +64,29 @@ static void grow(struct smap *m)
 	m->slots = slots;
 }
 
-void smap_add(struct smap *m, struct smap_node *n, struct str key)
+static void add_hashed(struct smap *m, struct smap_node *n, struct str key, uint64_t hash)
 {
-	if (m->n >= m->slots)
-		grow(m);
-	n->key = key;
-	n->hash = hash_text(m->seed, key);
-	struct smap_node **at = &m->slot[n->hash & (m->slots - 1)];
+	smap_reserve(m, m->n + 1);
+	struct smap_node **at = &m->slot[hash & (m->slots - 1)];
 
-	n->next = *at;
+	*n = (struct smap_node){ .next = *at, .key = key, .hash = hash };
 	*at = n;
 	m->n++;
+}
+
+void smap_add(struct smap *m, struct smap_node *n, struct str key)
+{
+	add_hashed(m, n, key, hash_text(m->seed, key));
+}
+
+bool smap_add_if_new(struct smap *m, struct smap_node *n, struct str key)
+{
+	uint64_t hash = hash_text(m->seed, key);
+
+	if (m->n > 0 && find_hashed(m, key, hash))
+		return false;
+	add_hashed(m, n, key, hash);
+	return true;
 }
 
 void smap_del(struct smap *m, struct smap_node *n)

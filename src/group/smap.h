@@ -34,6 +34,10 @@ void smap_release(struct smap *m);
 struct smap_node *smap_find(const struct smap *m, struct str key);
 /* The key must not be there yet. */
 void smap_add(struct smap *m, struct smap_node *n, struct str key);
+/* False: the key is there, and the node was not added. */
+bool smap_add_if_new(struct smap *m, struct smap_node *n, struct str key);
+/* Makes room for so many nodes in all, which saves growing in steps. */
+void smap_reserve(struct smap *m, uint32_t nodes);
 void smap_del(struct smap *m, struct smap_node *n);
 /* The node after prev (NULL: the first) or NULL. Removing `prev` before the call is not allowed;
  * take the next one first. */

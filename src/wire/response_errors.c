@@ -54,6 +54,14 @@ static bool reports_failure(const struct wire_field *field)
 	return strstr(field->name, "error_code") != NULL;
 }
 
+static bool may_have_errors(const struct wire_type *type)
+{
+	for (const struct wire_field *f = type->fields; f < type->fields + type->nfields; f++)
+		if (f->kind == WIRE_INT16 || f->kind == WIRE_STRUCT)
+			return true;
+	return false;
+}
+
 /* Nearly all responses have no error, so a name is compared only for a number other than 0. */
 /* NOLINTNEXTLINE(misc-no-recursion): as deep as the schema */
 static void visit(const struct walk *walk, const struct level *level)
@@ -70,7 +78,7 @@ static void visit(const struct walk *walk, const struct level *level)
 			if (number != 0 && reports_failure(f))
 				report_error(walk, level, number);
 		}
-		if (f->kind != WIRE_STRUCT || !is_array)
+		if (f->kind != WIRE_STRUCT || !is_array || wire_count(f, object) <= 0 || !may_have_errors(f->sub))
 			continue;
 		uint8_t *elements = wire_pointer(object + f->at);
 
@@ -87,4 +95,18 @@ void response_errors_visit(struct reflect response, void (*on_error)(void *ctx, 
 			   void *ctx)
 {
 	visit(&(struct walk){ on_error, ctx }, &(struct level){ response, NULL });
+}
+
+static void set_true(void *ctx, const struct response_error *error)
+{
+	(void)error;
+	*(bool *)ctx = true;
+}
+
+bool response_has_errors(const struct wire_type *type, int16_t version, const void *response)
+{
+	bool has_errors = false;
+
+	response_errors_visit(reflect_of(type, version, (void *)(uintptr_t)response), set_true, &has_errors);
+	return has_errors;
 }

@@ -13,5 +13,6 @@ struct response_error {			/* with what its entry, or one around it, names; null 
 /* Calls on_error for each code that says that something has failed, in the order of the response. */
 void response_errors_visit(struct reflect response, void (*on_error)(void *ctx, const struct response_error *error),
 			   void *ctx);
+bool response_has_errors(const struct wire_type *type, int16_t version, const void *response);
 
 #endif

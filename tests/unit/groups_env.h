@@ -113,7 +113,7 @@ static inline bool answer(struct gw *w, int16_t key, int16_t version, void *m)
 	memcpy(f, o->p, len);
 	memmove(o->p, o->p + len, o->len - len);
 	o->len -= len;
-	cr_assert_eq(f[12], FORWARD_ANSWER, "status %d", f[12]);
+	cr_assert(f[12] == FORWARD_ANSWER || f[12] == FORWARD_ANSWER_WITHOUT_ERRORS, "status %d", f[12]);
 	cr_assert_eq(be32_get(f + 13), 77);
 	if (version >= api->flexible)
 		head++;

@@ -14,6 +14,10 @@
 #include "group/smap.h"
 #include "wire/health_gen.h"
 #include "wire/kafka_error.h"
+#include "wire/response_errors.h"
+
+/* A worker decodes each response to look for errors. With thousands of entries, that costs as much as making it. */
+#define DECODED_AGAIN_BYTES_MAX (16 << 10)
 
 /* ---- frames -------------------------------------------------------------------------------- */
 
@@ -34,6 +38,8 @@ void api_encode(struct greq *q, const void *response)
 	    wire_encode(&wire_response_header, kafka_response_header_version(q->api, q->version), &h, &q->out) ||
 	    wire_encode(q->api->response, q->version, response, &q->out))
 		q->out.bad = true;
+	q->has_no_errors = !q->out.bad && q->out.len > DECODED_AGAIN_BYTES_MAX &&
+			   !response_has_errors(q->api->response, q->version, response);
 }
 
 void api_answer(struct greq *q, const void *response)
@@ -46,7 +52,7 @@ void *api_grown(struct greq *q, void *old, int32_t n, int32_t *cap, size_t size)
 {
 	if (n < *cap)
 		return old;
-	int32_t want = *cap ? *cap * 2 : 8;
+	int32_t want = *cap ? *cap * 2 : 1;
 	void *v = api_room(q, want, size);
 
 	if (v && n)
@@ -287,11 +293,10 @@ int32_t api_distinct(struct greq *q, struct str *name, int32_t n)
 	int32_t to = 0;
 
 	smap_init(&seen, rng_next(&q->p->env->rng));
+	smap_reserve(&seen, n > 0 ? (uint32_t)n : 0);
 	for (int32_t i = 0; v && i < n; i++)
-		if (!smap_find(&seen, name[i])) {
-			smap_add(&seen, &v[to], name[i]);
+		if (smap_add_if_new(&seen, &v[to], name[i]))
 			name[to++] = name[i];
-		}
 	smap_release(&seen);
 	return to;
 }

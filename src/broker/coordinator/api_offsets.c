@@ -548,10 +548,8 @@ static bool fetch_groups(struct greq *q, fetched_group *g, int32_t *ret_n)
 	for (int32_t i = 0; ok && i < m->groups_n; i++) {
 		const struct offset_fetch_request_offset_fetch_request_group *r = &m->groups[i];
 
-		if (r->topics_n < 0 && smap_find(&seen, r->group_id))
+		if (r->topics_n < 0 && !smap_add_if_new(&seen, &all[i], r->group_id))
 			continue;
-		if (r->topics_n < 0)
-			smap_add(&seen, &all[i], r->group_id);
 		if (refuse_member(q, r, &g[*ret_n]))
 			(*ret_n)++;
 		else

@@ -102,6 +102,8 @@ static void send_reply(struct greq *q, enum forward_status status)
 		be32_put(p, (uint32_t)(len - 4));
 		be64_put(p + 4, q->id);
 		p[12] = (uint8_t)status;
+		if (status == FORWARD_ANSWER && q->has_no_errors && !q->internal)
+			p[12] = FORWARD_ANSWER_WITHOUT_ERRORS;
 		if (q->large && status == FORWARD_ANSWER) {
 			struct large *l = mem_alloc(sizeof *l);
 
@@ -122,6 +124,11 @@ void groups_close(struct greq *q)
 
 void groups_barrier(struct greq *q, struct gshard *sh)
 {
+	const struct gbarrier *known = sh->barrier_idx < q->bar_n ? &q->bar[sh->barrier_idx] : NULL;
+
+	/* A request may name thousands of groups of one partition. */
+	if (known && known->partition == sh->partition && known->life == sh->life && known->end == sh->end)
+		return;
 	if (q->bar_n == q->bar_cap) {
 		int32_t cap = q->bar_cap ? q->bar_cap * 2 : 2;
 		struct gbarrier *v = arena_array(&q->arena, (size_t)cap, sizeof *v);
@@ -135,6 +142,7 @@ void groups_barrier(struct greq *q, struct gshard *sh)
 		q->bar = v;
 		q->bar_cap = cap;
 	}
+	sh->barrier_idx = q->bar_n;
 	q->bar[q->bar_n++] = (struct gbarrier){ sh->partition, sh->life, sh->end };
 }
 

@@ -79,6 +79,7 @@ struct greq {
 	struct gbarrier *bar;		/* what the answer waits for */
 	int32_t bar_n, bar_cap;
 	struct buf out;			/* the whole reply frame: GROUPS_HEAD bytes, then the answer */
+	bool has_no_errors;		/* out is large, and is known to have no error code */
 	uint64_t large;			/* what it counts in gproc.large */
 	uint64_t held_us;		/* since when it waits for the high watermark or the topic; 0: it does not */
 };

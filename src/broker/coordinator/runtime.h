@@ -96,6 +96,7 @@ struct gshard {				/* one partition of a coordinator's topic */
 	struct shard *s;
 	struct greq *wait_first, *wait_last;	/* requests that have not run yet */
 	struct greq *held_first, *held_last;	/* responses that wait for the high watermark */
+	int32_t barrier_idx;		/* where groups_barrier() last put it, in some request's list */
 	uint64_t topics_us;		/* next check for deleted topics; 0: none is due */
 	uint64_t renames_us;		/* not 0: when offsets next follow their topics' names; nothing is served */
 	uint32_t marker_counts[64];	/* api_txn_offsets.c */

@@ -369,7 +369,7 @@ static void on_close(void *user, struct net_conn *nc, int err)
 
 /* A short request may have a long answer, and the client need not read it: where much waits for its readers, the client
  * is told to ask again. */
-static void answer(struct call *c, const uint8_t *p, uint32_t len)
+static void answer(struct call *c, const uint8_t *p, uint32_t len, bool has_no_errors)
 {
 	struct req *q = c->q;
 
@@ -390,6 +390,7 @@ static void answer(struct call *c, const uint8_t *p, uint32_t len)
 		req_close(q);
 		return;
 	}
+	q->errors.are_none = has_no_errors;
 	req_reply(q, reply);
 }
 
@@ -407,7 +408,8 @@ static void on_frame(void *user, struct net_conn *nc, uint8_t *frame, uint32_t l
 	if (c && c->sent) {
 		switch (frame[8]) {
 		case FORWARD_ANSWER:
-			answer(c, frame + 9, len - 9);
+		case FORWARD_ANSWER_WITHOUT_ERRORS:
+			answer(c, frame + 9, len - 9, frame[8] == FORWARD_ANSWER_WITHOUT_ERRORS);
 			break;
 		case FORWARD_CLOSE: {
 			struct req *q = c->q;

@@ -141,7 +141,7 @@ Test(groups_large, long_answers_wait_for_each_other)
 	for (int i = 0; i < 60; i++) {
 		ask(&w, KAFKA_DESCRIBE_GROUPS, 5, &m);
 		cr_assert_eq(n_unsent, i + 1);
-		answers += unsent[i].mem[12] == FORWARD_ANSWER;
+		answers += unsent[i].mem[12] == FORWARD_ANSWER_WITHOUT_ERRORS;
 		cr_assert_lt(unsent[i].len, 2 * BYTES);
 	}
 	cr_expect(answers > 30 && answers < 40, "%d", answers);
@@ -154,6 +154,29 @@ Test(groups_large, long_answers_wait_for_each_other)
 	cr_assert(answer(&w, KAFKA_DESCRIBE_GROUPS, 5, &a));
 	cr_expect_eq(a.groups_n, 1);
 	cr_expect_eq(a.groups[0].members[0].member_metadata.len, BYTES);
+	down(&w);
+}
+
+/* The worker lists a client's refusals only from responses that are not marked. */
+Test(groups_large, a_long_answer_is_marked_only_if_it_has_no_error)
+{
+	struct gw w;
+	struct str names[] = { STR("grp"), STR("unknown") };
+	struct describe_groups_request m;
+	struct describe_groups_response a;
+
+	up(&w, "0");
+	topic(&w, PART_REPLICATED);
+	large_group(&w, 100000);
+	wire_init(&wire_describe_groups_request, &m);
+	m.groups = names;
+	for (m.groups_n = 1; m.groups_n <= 2; m.groups_n++) {
+		ask(&w, KAFKA_DESCRIBE_GROUPS, 6, &m);
+		cr_assert_gt(w.peer->out.len, 100000);
+		cr_expect_eq(w.peer->out.p[12], m.groups_n == 1 ? FORWARD_ANSWER_WITHOUT_ERRORS : FORWARD_ANSWER);
+		cr_assert(answer(&w, KAFKA_DESCRIBE_GROUPS, 6, &a));
+	}
+	cr_expect_eq(a.groups[1].error_code, KAFKA_GROUP_ID_NOT_FOUND);
 	down(&w);
 }
 

@@ -150,9 +150,7 @@ static bool is_worth_decoding(const struct req *q, const struct reply *reply)
 {
 	if (q->errors.are_none || q->api->key == KAFKA_FETCH || !wire_has(q->api->response, q->version))
 		return false;
-	bool is_listing = q->api->key == KAFKA_METADATA || q->api->key == KAFKA_LIST_GROUPS;
-
-	return !is_listing || reply->buf.len <= LISTING_BYTES_MAX;
+	return q->api->key != KAFKA_METADATA || reply->buf.len <= LISTING_BYTES_MAX;
 }
 
 void errors_note_response(struct req *q, const struct reply *reply)
