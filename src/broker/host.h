@@ -94,6 +94,8 @@ void host_reload(struct host *h);
 int host_preflight(const struct host *h, host_warning *on_warning, char *err);
 /* See os/identity_os.h. */
 void host_record_identity(const struct host *h);
+/* See broker/agent/machine.h. */
+bool host_is_superseded(const struct host *h, const struct uuid *accepted, char *ret_file, size_t cap);
 /* The address of h->listeners[index], for net_os_listen(). */
 void host_listener_address(const struct host *h, int index, char *ret, size_t cap);
 

@@ -75,7 +75,7 @@ HOST_LIBS = src/broker/libhost.a $(REGISTRY_LIBS) src/broker/libmirror.a src/bro
 # The agent; links part, log, meta, client, ipc, wire, conf.
 noinst_LIBRARIES += src/broker/libagent.a
 src_broker_libagent_a_SOURCES = %D%/agent/agent.c %D%/agent/agent_register.c %D%/agent/agent.h \
-	%D%/agent/agent_level.c \
+	%D%/agent/agent_level.c %D%/agent/machine.h \
 	%D%/agent/agent_parts.c %D%/agent/agent_strays.c %D%/agent/agent_job.c %D%/agent/backup.c %D%/agent/backup.h
 src_broker_libagent_a_SOURCES += %D%/agent/agent_isr.c %D%/agent/agent_presence.c %D%/agent/describe_quorum.c \
 	%D%/agent/describe_quorum.h

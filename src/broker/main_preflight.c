@@ -6,6 +6,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "broker/host.h"
 #include "broker/main_registry.h"
 #include "broker/main_security.h"
@@ -43,6 +44,21 @@ void host_record_identity(const struct host *h)
 	char path[PATH_MAX];
 
 	identity_record(IDENTITY_BROKER, configured_log_dir(h, path));
+}
+
+bool host_is_superseded(const struct host *h, const struct uuid *accepted, char *ret_file, size_t cap)
+{
+	char path[PATH_MAX], record[PATH_MAX], id[UUID_TEXT + 1];
+
+	uuid_text(accepted, id);
+	if (!identity_find(IDENTITY_BROKER, configured_log_dir(h, path), record))
+		return false;
+	struct text file = text_open(ret_file, cap);
+
+	text_add(&file, record);
+
+	/* With a mistake in log.dirs, the accepted directory was on this machine too. */
+	return !identity_was_used_here(IDENTITY_BROKER, id);
 }
 
 static void check_log_dir(const struct host *h, struct preflight *p)

@@ -19,6 +19,7 @@
 #include "broker/storage/saturation.h"
 #include "broker/host.h"
 #include "broker/agent/agent_disk.h"
+#include "broker/agent/machine.h"
 #include "broker/agent/readiness.h"
 #include "broker/agent/scrape.h"
 #include "broker/counters.h"
@@ -95,6 +96,11 @@ static void env_hold(struct role_env *env, int fd)
 		env_log(env, LOG_OS_WARN, "the supervisor does not take the liveness connection", NULL, NULL);
 	if (fd >= 0)
 		close(fd);
+}
+
+static bool is_superseded(struct role_env *env, const struct uuid *accepted, char *ret_file, size_t cap)
+{
+	return host_is_superseded(((struct child *)env)->h, accepted, ret_file, cap);
 }
 
 /* ---- accepting clients: the first workers accept, the least loaded one serves ---- */
@@ -612,5 +618,7 @@ int run_child(struct host *h)
 	r->disk_bytes_timer = (struct loop_timer){ .fire = count_disk_bytes, .user = r };
 	count_disk_bytes(&r->disk_bytes_timer);
 	runner_start(&r->run);
+	if (proc == PROC_AGENT)
+		agent_use_identity_files(&r->run.env, is_superseded);
 	return loop_os_run(r->loop);
 }

@@ -1,6 +1,7 @@
 /* identity_os.c - see identity_os.h. */
 #include "os/identity_os.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -84,6 +85,29 @@ void identity_check(struct preflight *p, enum identity_kind kind, const char *di
 		       found[0] ? "is not this node's previous directory" :
 				  "is empty, but this node has had data there",
 		       record);
+}
+
+bool identity_find(enum identity_kind kind, const char *directory, char ret[PATH_MAX])
+{
+	char recorded[LINE_BYTES];
+
+	return find_record(directory, ret) && read_id(ret, kinds[kind].key, recorded) && recorded[0];
+}
+
+bool identity_was_used_here(enum identity_kind kind, const char *id)
+{
+	const char *parent = getenv(IDENTITY_VARIABLE), *key = kinds[kind].key;
+	DIR *records = parent ? opendir(parent) : NULL;
+	char path[PATH_MAX], line[LINE_BYTES];
+	bool found = false;
+
+	if (!records)
+		return false;
+	for (const struct dirent *entry; !found && (entry = readdir(records)) != NULL;)
+		if (snprintf(path, sizeof path, "%s/%s", parent, entry->d_name) < PATH_MAX && read_id(path, key, line))
+			found = line[0] && strcmp(line + strlen(key), id) == 0;
+	closedir(records);
+	return found;
 }
 
 static bool write_durably(const char *path, const char *line)

@@ -21,6 +21,10 @@ enum identity_kind { IDENTITY_BROKER, IDENTITY_QUORUM };
 bool identity_locate(const char *parent, const char *directory, char ret[PATH_MAX]);
 /* Fails if an id is recorded for the path, and the directory has none or another one. */
 void identity_check(struct preflight *p, enum identity_kind kind, const char *directory);
+/* True: an id is recorded for the path, in the file `ret`. */
+bool identity_find(enum identity_kind kind, const char *directory, char ret[PATH_MAX]);
+/* Whether this id is recorded for any path. */
+bool identity_was_used_here(enum identity_kind kind, const char *id);
 /* Records the directory's id durably, unless one is recorded or it has none yet. A failure is logged. */
 void identity_record(enum identity_kind kind, const char *directory);
 /*

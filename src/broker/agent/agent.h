@@ -16,6 +16,7 @@
 #include "auth/cache.h"
 #include "base/mutant.h"
 #include "base/stalls.h"
+#include "broker/agent/machine.h"
 #include "broker/agent/scrape.h"
 #include "broker/agent/spare/spare.h"
 #include "broker/agent/telemetry.h"
@@ -65,6 +66,7 @@ struct agent_restore {			/* agent_restore.c */
 	bool table_used;		/* its roles come from some metadata */
 	bool unchecked;			/* the mirror has changes from a connection that is not checked yet */
 	bool lost;			/* the quorum lacks the position */
+	bool was_lost;			/* at some time since this broker last registered */
 	int64_t eras_zxid;		/* of the eras that it was checked with */
 	bool in_flight, is_last_step;	/* a batch */
 	int64_t zxid;			/* of the last batch */
@@ -127,6 +129,7 @@ struct agent {
 	bool asked_told;
 	int64_t rival;			/* session of another broker with our node.id; 0: none */
 	uint64_t rival_us;		/* since when */
+	machine_is_superseded *is_superseded;	/* may be NULL */
 	bool knows_addresses;		/* it has compared them with those of its last registration, */
 	uint32_t new_addresses;		/* and these listeners have another: a bit each */
 	uint64_t address_taken_us;	/* since when another broker has one of those; 0: none has */

@@ -159,6 +159,49 @@ static bool has_taken_address(struct agent *a)
 	return true;
 }
 
+void agent_use_identity_files(struct role_env *env, machine_is_superseded *is_superseded)
+{
+	struct agent *a = env->role;
+
+	a->is_superseded = is_superseded;
+}
+
+/*
+ * A machine that was replaced may boot again, or get its network back. It has the id, the address and the key of its
+ * replacement, and would register as soon as that one restarts. It would then lead partitions at an address that takes
+ * clients to the other machine, and keep that one out.
+ *
+ * The directory alone does not tell, since an earlier volume may return on purpose, with the last copy of a partition.
+ * But whoever attaches it uses a new machine, or deletes the identity file.
+ */
+static bool may_be_replaced_machine(struct agent *a)
+{
+	char file[LOG_PATH_MAX], hint[LOG_PATH_MAX + 200];
+
+	/* A restored quorum may have a directory that this one has replaced. */
+	if (!a->is_superseded || a->restore.was_lost)
+		return false;
+
+	/* The metadata from before this session may end with the old machine's fencing. */
+	if (!a->told || a->anew || a->loading)
+		return true;
+	if (agent_trust(a) != AGENT_OTHER_DIRECTORY)
+		return false;
+	const struct meta_broker *self = meta_broker(a->m, a->env->node_id);
+
+	if (!a->is_superseded(a->env, &self->state.storage.directory, file, sizeof file))
+		return false;
+
+	/* A quorum node that lags behind may still have an earlier directory. */
+	if (a->m->zxid < a->restore.position.zxid)
+		return true;
+	snprintf(hint, sizeof hint,
+		 "Switch this machine off. To use it again instead of its replacement, switch that one off, delete %s, "
+		 "and start this broker.", file);
+	agent_fail(a, SUPER_UNFIT, "another machine has replaced this broker", a->env->log_dir, hint);
+	return true;
+}
+
 /* Until it has, clients find no broker: somebody has to be told. */
 static void watch_registration(struct agent *a)
 {
@@ -362,8 +405,10 @@ static void on_registered(void *ctx, int err, int64_t zxid, const struct q_op_re
 	a->registering = false;
 	a->registered = err == OK;
 	a->asked_err = err;
-	if (a->registered)
-		register_workers(a);
+	if (!a->registered)
+		return;
+	a->restore.was_lost = false;
+	register_workers(a);
 }
 
 void agent_register(struct agent *a)
@@ -376,7 +421,7 @@ void agent_register(struct agent *a)
 		register_workers(a);
 		return;
 	}
-	if (agent_is_outvoted(a))
+	if (agent_is_outvoted(a) || may_be_replaced_machine(a))
 		return;
 	if (!a->registering && (a->told || !a->restore.has_stored_position))	/* it may turn out to be lost */
 		register_broker(a);

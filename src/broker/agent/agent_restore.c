@@ -98,6 +98,7 @@ bool agent_check_position(struct agent *a, const struct q_node *eras_node, int64
 	mem_free(eras.v);
 	if (!r->lost)
 		return true;
+	r->was_lost = true;
 	atomic_store(bell_word(a->env->bells, BELL_LOST_EPOCH), (uint64_t)r->position.leader_epoch + 1);
 	if (r->table_used || r->connections > 1) {	/* roles and cache may be those of the lost metadata */
 		a->failed = true;

@@ -14,6 +14,7 @@ from harness.timing import scaled
 
 DATA = "/var/lib/moldau"
 PAGE = "hosts/auto-scaling.md"
+REPLACED = "another machine has replaced this broker"
 RETENTION = "log.retention.hours=999"
 
 
@@ -258,7 +259,7 @@ def test_an_old_machine_that_boots_beside_its_replacement_gets_no_vote_and_loses
     write_single_copies()
 
     old.boot()
-    wait_for("the old broker waits", lambda: "waiting for its session to end" in old.log(), 60)
+    wait_for("the old broker exits", lambda: REPLACED in old.log(), 60)
     application.wait_for_progress()
     wait_healthy()
 
@@ -270,11 +271,16 @@ def test_an_old_machine_that_boots_beside_its_replacement_gets_no_vote_and_loses
     new.run("/etc/init.d/moldau-quorum start")
     assert can_write_to_quorum("shop/operator.pem")
 
-    # The old broker takes the id, but does not pass for the new one's only copy.
+    # The old broker does not take the id while it is free.
     new.run("/etc/init.d/moldau-broker stop")
+    assert old.run("/etc/init.d/moldau-broker start", check=False).returncode != 0
+    assert old.log().count(REPLACED) == 2
+
+    # It does if the operator says so, but does not pass for the new one's only copy.
+    old.run("rm /var/lib/moldau-identity/var-lib-moldau-broker.id && /etc/init.d/moldau-broker start")
     wait_for("the old broker registers", lambda: "their last copy was in another log directory" in old.log(), 60)
     old.power_off()
-    new.run("/etc/init.d/moldau-broker start")
+    new.run("rm /var/lib/moldau-identity/var-lib-moldau-broker.id && /etc/init.d/moldau-broker start")
     wait_healthy()
     application.stop()
     application.check_records()
