@@ -37,6 +37,7 @@ static const struct cli_option options[] = {
 	{ "var", true, "NAME=VALUE", "set a variable that the files declare; repeatable" },
 	{ "var-file", true, "FILE", "set variables from a YAML file of \"name: value\" lines; repeatable" },
 	{ "prune", false, NULL, "remove the undeclared topics, subjects, users and ACLs that the files own" },
+	{ "keep-connections", false, NULL, "do not close the connections of a replaced password" },
 	{ "client-files", true, "DIR", "afterwards, write the client configuration of each user that has a password" },
 	{ "client", true, "KIND", "for --client-files: java (default), librdkafka or kcat" },
 	{ "allow-data-loss", true, "NAME",

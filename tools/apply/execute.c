@@ -263,8 +263,10 @@ static int store_passwords(struct execution *x, struct batch b)
 	struct user_change *users = allocate(x, b.n, sizeof *users);
 	struct kc_outcome *results;
 
-	for (int32_t i = 0; i < b.n; i++)
+	for (int32_t i = 0; i < b.n; i++) {
 		users[i] = users_plan_password(x->c, b.v[i].name.p, b.v[i].user->password, 0);
+		users[i].disconnects = plan_revokes(&b.v[i]) && users_should_disconnect(x->k, x->c, b.v[i].name.p);
+	}
 	struct kc_outcome outcome = ops_alter_users(x->k, users, b.n, &results);
 
 	for (int32_t i = 0; i < b.n; i++) {

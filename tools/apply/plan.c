@@ -59,7 +59,7 @@ void plan_make(const struct spec *spec, const struct live *live, struct plan *re
 
 /* ---- revocations ---- */
 
-static bool revokes(const struct change *change)
+bool plan_revokes(const struct change *change)
 {
 	if (change->kind == CHANGE_ADD_ACL)
 		return change->acl->permission == ACL_DENY;
@@ -130,14 +130,14 @@ static struct selection survey_allows(const struct plan *plan)
 	struct change *removals = NULL;
 
 	for (int32_t i = 0; i < plan->changes_n; i++)
-		if (plan->changes[i].kind == CHANGE_REMOVE_ACL && revokes(&plan->changes[i]))
+		if (plan->changes[i].kind == CHANGE_REMOVE_ACL && plan_revokes(&plan->changes[i]))
 			pool_push(plan->arena, removals, s.removals_n, plan->changes[i]);
 	pool_sort(removals, s.removals_n, sizeof *removals, compare_users);
 	s.removals = removals;
 	for (int32_t i = 0; i < plan->faulty_users.n; i++)
 		pool_push(plan->arena, s.movers.v, s.movers.n, plan->faulty_users.v[i]);
 	for (const struct change *change = plan->changes; change < array_end(plan->changes, plan->changes_n); change++)
-		if (change->kind == CHANGE_ADD_ACL && !revokes(change) && !narrows(&s, change))
+		if (change->kind == CHANGE_ADD_ACL && !plan_revokes(change) && !narrows(&s, change))
 			pool_push(plan->arena, s.movers.v, s.movers.n, change->name);
 	pool_sort_named(s.movers.v, s.movers.n);
 	return s;
@@ -145,9 +145,9 @@ static struct selection survey_allows(const struct plan *plan)
 
 static bool is_selected(const struct selection *s, const struct change *change)
 {
-	if (narrows(s, change) || (change->kind == CHANGE_REMOVE_ACL && revokes(change)))
+	if (narrows(s, change) || (change->kind == CHANGE_REMOVE_ACL && plan_revokes(change)))
 		return !is_being_moved(s, change->name);
-	return revokes(change);
+	return plan_revokes(change);
 }
 
 void plan_select_revocations(const struct plan *whole, struct plan *ret)

@@ -101,6 +101,8 @@ struct plan {
 void plan_make(const struct spec *spec, const struct live *live, struct plan *ret);
 /* PLAN-REVOKES: the part of a refused plan that is made all the same. It may be empty, and has its own harms. */
 void plan_select_revocations(const struct plan *whole, struct plan *ret);
+/* Whether the change takes access away. A password that could not be compared is not known to. */
+bool plan_revokes(const struct change *change);
 /* For --prune: declares the undeclared topics, subjects and users absent, and has the undeclared ACLs removed. */
 void plan_prune(struct spec *spec, const struct live *live);
 /* The versions from this number on are deleted, unless it is 0. The plan needs to know what refers to those. */

@@ -104,13 +104,51 @@ static bool changes_both(const struct user_change *user)
 	return true;
 }
 
+/*
+ * A new password closes no connection, so whoever has stolen the old one would go on reading. Deleting a credential
+ * closes all of them. So one is deleted while the other gets the new password, and the next request stores it again.
+ * No interruption can thus leave the new password in force beside the old connections.
+ *
+ * A user that lacks the credential is tried with the other one. Apache Kafka closes nothing, and refuses the request.
+ */
+static struct kc_outcome disconnect_users(struct kc *k, const struct page *page)
+{
+	struct user_change *users = admin_command_alloc(k, (size_t)page->n, sizeof *users);
+	struct page first = { users, page->results, .n = page->n };
+	struct kc_outcome outcome = KC_SUCCESS;
+
+	for (enum scram_mechanism m = SCRAM_SHA_256; kc_succeeded(outcome) && m <= SCRAM_SHA_512; m++) {
+		for (int32_t i = 0; i < page->n; i++) {
+			bool is_done = first.is_sent[i] && page->results[i].code != KAFKA_RESOURCE_NOT_FOUND;
+
+			users[i] = page->users[i];
+			first.is_sent[i] = users[i].disconnects && users[i].credentials[m].password && !is_done;
+			users[i].credentials[m] = (struct credential_change){ .deletes = true };
+		}
+		outcome = send_page(k, &first, SCRAM_SHA_256, SCRAM_SHA_512);
+	}
+	return outcome;
+}
+
+static bool has_failed(struct kc_outcome disconnection)
+{
+	if (disconnection.code == KAFKA_RESOURCE_NOT_FOUND || disconnection.code == KAFKA_DUPLICATE_RESOURCE)
+		return false;
+	return !kc_succeeded(disconnection);
+}
+
 /* Apache Kafka takes only one credential of a user in a request. */
 static struct kc_outcome alter_page(struct kc *k, struct page *page)
 {
-	for (int32_t i = 0; i < page->n; i++)
-		page->is_sent[i] = true;
-	struct kc_outcome outcome = send_page(k, page, SCRAM_SHA_256, SCRAM_SHA_512);
+	struct kc_outcome outcome = disconnect_users(k, page);
 
+	for (int32_t i = 0; i < page->n; i++) {
+		if (!kc_succeeded(outcome))
+			page->results[i] = outcome;
+		page->is_sent[i] = !has_failed(page->results[i]);
+	}
+	if (kc_succeeded(outcome))
+		outcome = send_page(k, page, SCRAM_SHA_256, SCRAM_SHA_512);
 	for (int32_t i = 0; i < page->n; i++)
 		page->is_sent[i] = page->results[i].code == KAFKA_DUPLICATE_RESOURCE && changes_both(&page->users[i]);
 	for (enum scram_mechanism m = SCRAM_SHA_256; kc_succeeded(outcome) && m <= SCRAM_SHA_512; m++) {

@@ -21,6 +21,7 @@ struct credential_change {		/* all zero: it stays as it is */
 struct user_change {
 	struct str name;
 	struct credential_change credentials[SCRAM_SHA_512 + 1];	/* by mechanism */
+	bool disconnects;		/* with its new password, the user's connections are closed */
 };
 
 /* The named users, each with its own error code, or all if n is 0. The list is empty after a failure. */

@@ -450,10 +450,11 @@ static int check_impact(struct creation *n)
  */
 static int store_password(struct creation *n, const char *former_file)
 {
-	const struct user_change change = users_plan_password(n->c, n->user, n->password, 0);
+	struct user_change change = users_plan_password(n->c, n->user, n->password, 0);
 	const char *path = cli_value(n->c, "file", NULL);
 	struct kc_outcome *result;
 
+	change.disconnects = n->exists && users_should_disconnect(n->k, n->c, n->user);
 	(void)ops_alter_users(n->k, &change, 1, &result);
 	int status = kc_report(n->k, "cannot change the user", *result);
 

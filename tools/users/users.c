@@ -33,6 +33,7 @@ static const struct cli_option options[] = {
 	{ "ca-file", true, "FILE", "create: where to write the CA for kcat (default kcat-ca.pem)" },
 	{ "password-stdin", false, NULL, "create: read the password from standard input instead of generating one" },
 	{ "reset-password", false, NULL, "create: replace the password if the user exists" },
+	{ "keep-connections", false, NULL, "create, set: do not close the connections of a replaced password" },
 	{ "mechanism", true, "NAME", "create, set, delete: SCRAM-SHA-256 or SCRAM-SHA-512 (default: both)" },
 	{ "iterations", true, "N", "create, set: iterations of the password hash, 4096 (default) to 16384" },
 	{ "password-file", true, "FILE", "create, set: read the password from the first line of this file" },
@@ -191,6 +192,22 @@ struct user_change users_plan_password(const struct cli *c, const char *user, co
 	return change;
 }
 
+bool users_should_disconnect(struct kc *k, const struct cli *c, const char *user)
+{
+	if (cli_has(c, "keep-connections"))
+		return false;
+	const struct impact_caller caller = checks_identify_caller(k, kc_arena(k));
+	bool is_caller = caller.password.len >= 0 && str_is(caller.user, user);
+
+	/* The command would lose its own connection halfway. */
+	if (is_caller)
+		printable_line(stderr,
+			       "moldau: the connections of %s stay open, because this command runs as that user. If "
+			       "its password has leaked, replace it as another user.",
+			       user);
+	return !is_caller;
+}
+
 void users_note_password(struct kc *k, const struct cli *c, const struct user_change *change)
 {
 	const char *login_file = client_config_get(kc_config(k), LOGIN_FILE);
@@ -201,14 +218,12 @@ void users_note_password(struct kc *k, const struct cli *c, const struct user_ch
 		administrator_store_password(login_file, change->name.p, password);
 }
 
-static int store_password(struct kc *k, const struct cli *c, const char *user, const char *password,
-			  enum scram_mechanism only)
+static int store_password(struct kc *k, const struct cli *c, const struct user_change *change)
 {
-	const struct user_change change = users_plan_password(c, user, password, only);
-	int status = users_alter(k, &change);
+	int status = users_alter(k, change);
 
 	if (status == CLI_OK)
-		users_note_password(k, c, &change);
+		users_note_password(k, c, change);
 	return status;
 }
 
@@ -236,18 +251,22 @@ static int set_user(struct kc *k, const struct cli *c)
 
 	if (status == CLI_OK)
 		status = users_read_password(c, password);
-	if (status == CLI_OK && may_have_password(k, c->args[1], only))
+	bool replaces = status == CLI_OK && may_have_password(k, c->args[1], only);
+
+	if (replaces)
 		status = checks_new_password(c, c->args[1]);
 	if (status != CLI_OK)
 		return status;
+	struct user_change change = users_plan_password(c, c->args[1], password, only);
 	json_t *rows = json_array();
 
+	change.disconnects = replaces && users_should_disconnect(k, c, c->args[1]);
 	for (int m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++)
 		if (is_selected(only, m))
 			add_row(rows, str_of(c->args[1]), m, iterations);
 	struct propagation propagation = propagation_begin(k);
 
-	return finish_change(c, &propagation, store_password(k, c, c->args[1], password, only), rows);
+	return finish_change(c, &propagation, store_password(k, c, &change), rows);
 }
 
 static const char *get_text(const json_t *row, const char *key)
