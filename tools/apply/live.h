@@ -57,8 +57,9 @@ struct live_reference {
 	struct live_version to, from;
 };
 
-struct live_copy {			/* the topic that a rollback has kept */
+struct live_copy {			/* a topic that has another one's records through a restore */
 	struct str name, original;
+	bool is_kept;			/* by a rollback; otherwise it was restored under this name */
 };
 
 struct live_names {
@@ -77,7 +78,7 @@ struct live {
 	struct live_subject *subjects;	/* the declared ones, and those that they refer to */
 	struct live_schema *schemas;	/* one for each of the spec's */
 	struct live_reference *references;	/* to the versions that the plan may delete; not sorted */
-	struct live_copy *copies;	/* of the recent rollbacks; not sorted */
+	struct live_copy *copies;	/* of the recent restores; not sorted */
 	int32_t subjects_n, references_n, copies_n;
 	struct live_names owned_topics, owned_subjects, owned_users;	/* all that exist under "owns"; not sorted */
 	/* Denies on owned names: all that may be for the caller, and those that do hide topics or subjects from it. */

@@ -214,6 +214,12 @@ int live_find_hiding_acls(struct kc *k, struct live *live)
 	return status;
 }
 
+static void add_copy(struct live *live, struct str name, struct str original, bool is_kept)
+{
+	pool_push(live->arena, live->copies, live->copies_n,
+		  (struct live_copy){ pool_copy(live->arena, name), pool_copy(live->arena, original), is_kept });
+}
+
 void live_read_copies(struct kc *k, struct live *live)
 {
 	const struct describe_restores_request request = { STR_NULL };
@@ -224,11 +230,14 @@ void live_read_copies(struct kc *k, struct live *live)
 		return;
 	if (kc_query(k, KAFKA_DESCRIBE_RESTORES, 0, &request, &response) != OK)
 		return;
-	for (int32_t i = 0; i < response.operations_n; i++)
-		if (restore_decode_operation(response.operations[i], &op) && op.kept_name.len > 0)
-			pool_push(live->arena, live->copies, live->copies_n,
-				  (struct live_copy){ pool_copy(live->arena, op.kept_name),
-						      pool_copy(live->arena, op.name) });
+	for (int32_t i = 0; i < response.operations_n; i++) {
+		if (!restore_decode_operation(response.operations[i], &op))
+			continue;
+		if (op.kept_name.len > 0)
+			add_copy(live, op.kept_name, op.name, true);
+		if (op.topic.len > 0 && op.name.len > 0 && !str_eq(op.topic, op.name))
+			add_copy(live, op.name, op.topic, false);
+	}
 }
 
 /* ---- reassignments ---- */

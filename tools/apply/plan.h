@@ -129,6 +129,9 @@ enum acl_claim { ACL_FOREIGN, ACL_UNDECLARED, ACL_REVOKED };
 
 /* For an ACL of the cluster that the files lack. *ret_place is where they claim it. */
 enum acl_claim plan_claim_acl(struct plan *plan, const struct acl *acl, struct place *ret_place);
+/* For a change of an ACL that revokes access. True: the copy needs the same change, of the ACL *ret. */
+bool plan_repeat_on_copy(const struct plan *plan, const struct change *change, const struct live_copy *copy,
+			 struct acl *ret);
 void plan_undeclared(struct plan *plan);
 /* Whether an undeclared subject could exist behind this Deny on an owned name, if the Deny is for the caller. */
 bool plan_may_hide_subjects(const struct spec *spec, const struct live *live, const struct acl *deny);

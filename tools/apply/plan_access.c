@@ -93,6 +93,39 @@ static void plan_other_acl(struct plan *plan, const struct acl *acl)
 		pool_push(plan->arena, plan->undeclared, plan->undeclared_n, removal);
 }
 
+static bool is_planned(const struct plan *plan, int32_t first, const struct acl *acl)
+{
+	for (int32_t i = first; i < plan->changes_n; i++)
+		if (auth_compare_acls(plan->changes[i].acl, acl) == 0)
+			return true;
+	return false;
+}
+
+/*
+ * A restore leaves a topic's records under other names too, where they would stay readable. A copy that was deleted
+ * counts as well, since the backup can bring it back. first: the first of the changes, which are all of ACLs.
+ */
+static void revoke_on_copies(struct plan *plan, int32_t first)
+{
+	const struct live *live = plan->live;
+	struct acl acl;
+
+	for (int32_t i = first; i < plan->changes_n; i++) {
+		const struct change change = plan->changes[i];
+
+		for (int32_t j = 0; j < live->copies_n && plan_revokes(&change); j++) {
+			if (!plan_repeat_on_copy(plan, &change, &live->copies[j], &acl))
+				continue;
+			if (is_planned(plan, first, &acl))
+				continue;
+			struct acl *kept = pool_array(plan->arena, 1, sizeof *kept);
+
+			*kept = acl;
+			plan_add(plan, make_acl_change(plan, change.kind, kept, change.place));
+		}
+	}
+}
+
 static struct impact_acls list_changed_acls(struct plan *plan, enum change_kind kind, struct place **ret_places)
 {
 	struct impact_acls acls = { .n = 0 };
@@ -190,6 +223,7 @@ static void plan_acls(struct plan *plan)
 		}
 		plan_other_acl(plan, &live->acls[j++]);
 	}
+	revoke_on_copies(plan, changes_before);
 	if (live->acls_max > 0 && added > 0 && live->acls_n + added > live->acls_max)
 		diagnose(&plan->errors, (struct place){ 0 },
 			 "the cluster has %d ACLs, and %d more would exceed its limit of %d; use prefixes, or remove "

@@ -30,7 +30,7 @@ static struct str find_original(const struct spec *spec, const struct live *live
 	if (pool_find_named(spec->topics, spec->topics_n, name))
 		return STR_NULL;
 	for (int32_t i = 0; i < live->copies_n; i++)
-		if (str_eq(live->copies[i].name, name))
+		if (live->copies[i].is_kept && str_eq(live->copies[i].name, name))
 			return live->copies[i].original;
 	return strip_kept_suffix(name);
 }
@@ -62,6 +62,42 @@ static bool is_granted_on(const struct spec *spec, const struct acl *copied, str
 			return true;
 	}
 	return false;
+}
+
+/*
+ * A copy that is restored under another name gets the original's ACLs too. That name may be another team's, which may
+ * grant the same access itself. So the files do not own such a copy, but do not remove its Denies either.
+ */
+static bool is_deny_on_copy(const struct plan *plan, const struct acl *acl)
+{
+	if (acl->resource != ACL_TOPIC || acl->pattern != ACL_LITERAL || acl->permission != ACL_DENY)
+		return false;
+	for (int32_t i = 0; i < plan->live->copies_n; i++)
+		if (str_eq(plan->live->copies[i].name, acl->name))
+			return !pool_find_named(plan->spec->topics, plan->spec->topics_n, acl->name);
+	return false;
+}
+
+bool plan_repeat_on_copy(const struct plan *plan, const struct change *change, const struct live_copy *copy,
+			 struct acl *ret)
+{
+	const struct spec *spec = plan->spec;
+	const struct live *live = plan->live;
+
+	if (change->acl->resource != ACL_TOPIC || !applies_to(change->acl, copy->original))
+		return false;
+	if (pool_find_named(spec->topics, spec->topics_n, copy->name))
+		return false;
+	*ret = *change->acl;
+	ret->pattern = ACL_LITERAL;
+	ret->name = copy->name;
+	bool exists = pool_find(ret, live->acls, live->acls_n, sizeof *live->acls, auth_compare_acls) != NULL;
+
+	if (is_granted_on(spec, ret, copy->name))
+		return false;
+	if (change->kind == CHANGE_ADD_ACL)
+		return !exists;
+	return exists && !is_granted_on(spec, ret, copy->original);
 }
 
 /*
@@ -160,7 +196,7 @@ enum acl_claim plan_claim_acl(struct plan *plan, const struct acl *acl, struct p
 {
 	struct str name = spec_name_principal(acl->principal);
 
-	if (was_copied_by_rollback(plan, acl))
+	if (was_copied_by_rollback(plan, acl) || is_deny_on_copy(plan, acl))
 		return ACL_FOREIGN;
 	if (name.len < 0)
 		return claim_by_resource(plan, acl, STR_NULL, ret_place);

@@ -390,14 +390,27 @@ Test(apply, an_acl_belongs_to_the_owner_of_its_resource_or_to_its_user)
 		{ READS("x", "[t, t-before-restored]"), "users: {" READS("x", "t") "}",
 		  "-x Allow Read on Topic t-before-restored", "" },
 		{ "x: {" DENY("t-before-restore") "}", "owns: t*\nusers: {x: }", "", "" },
+		{ READS("x", "[t, copy]"), "owns: t\nusers: {x: }",
+		  "-x Allow Read on Topic t; -x Allow Read on Topic copy", "" },
+		{ READS("x", "[t, copy]"), "owns: t*\nusers: {" READS("x", "'t*'") "}",
+		  "+x Allow Read on Topic t*; -x Allow Read on Topic t", "" },
+		{ READS("x", "[t, copy]"), "owns: t\nusers: {" READS("x", "t") "}", "", "" },
+		{ READS("x", "[t, copy]"), "owns: t", "", "-x Allow Read on Topic t" },
+		{ READS("x", "copy"), "owns: t\nusers: {x: }", "", "" },
+		{ READS("x", "[t, kept]"), "users: {x: }",
+		  "-x Allow Read on Topic kept; -x Allow Read on Topic t", "" },
+		{ "x: ", "users: {x: {" DENY("t") "}}",
+		  "+x Deny Read on Topic t; +x Deny Read on Topic kept; +x Deny Read on Topic copy", "" },
+		{ "x: ", "users: {x: {" DENY("'*'") "}}", "+x Deny Read on Topic *", "" },
+		{ "x: {" DENY("[t, kept, copy]") "}", "users: {x: {" DENY("t") "}}", "", "" },
 	};
-	struct live_copy copy = { STR("kept"), STR("t") };
+	struct live_copy copies[] = { { STR("kept"), STR("t"), true }, { STR("copy"), STR("t"), false } };
 
 	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
 		struct live *live = make_live(pool_printf(&arena, "users: {%s}", cases[i].before));
 
-		live->copies = &copy;
-		live->copies_n = 1;
+		live->copies = copies;
+		live->copies_n = 2;
 		const struct plan plan = make_plan(live, cases[i].file);
 
 		expect_changes(plan.changes, plan.changes_n, cases[i].changes, cases[i].file);
