@@ -9,6 +9,7 @@ import { may } from './permissions.js';
 import { query } from './state.js';
 import { button, card, empty, icon, loaded, notice, table } from './ui.js';
 
+const SHA_256 = 1;
 const SHA_512 = 2;
 const MECHANISMS = { 1: 'SCRAM-SHA-256', 2: 'SCRAM-SHA-512' };
 const ITERATIONS = 8192;
@@ -31,6 +32,15 @@ async function saltPassword(password) {
   };
 }
 
+const loadUsers = async (cluster) => (await call(cluster, 'DescribeUserScramCredentials', { users: null })).results;
+
+/** The former password would go on working with that mechanism. Apache Kafka needs a request of its own for this. */
+async function deleteOtherCredential(cluster, name) {
+  const credentials = (await loadUsers(cluster)).find(({ user }) => user === name)?.credential_infos ?? [];
+  if (!credentials.some(({ mechanism }) => mechanism === SHA_256)) return;
+  await call(cluster, 'AlterUserScramCredentials', { deletions: [{ name, mechanism: SHA_256 }] });
+}
+
 /** `secretOf` gives the ARN of the secret from which a user comes, if any. */
 function openUserDialog(cluster, secretOf) {
   const values = { user: '', password: '' };
@@ -45,6 +55,7 @@ function openUserDialog(cluster, secretOf) {
     submit: async () => {
       const upsertions = [{ name: values.user, ...(await saltPassword(values.password)) }];
       await call(cluster, 'AlterUserScramCredentials', { upsertions });
+      await deleteOtherCredential(cluster, values.user);
       return `Saved the user ${values.user}.`;
     },
   });
@@ -137,7 +148,7 @@ function userColumns(cluster, secretOf) {
 export function usersView(cluster) {
   const { clusterName: name, clusterArn, provisioned } = cluster;
   if (clusterArn && !provisioned?.clientAuthentication?.sasl?.scram?.enabled) return null;
-  const load = async () => (await call(name, 'DescribeUserScramCredentials', { users: null })).results;
+  const load = () => loadUsers(name);
   const asked = query(['secrets', name], async () => (clusterArn ? loadSecrets(cluster) : new Map()));
   const byUser = new Map([...(asked.data ?? [])].map(([arn, user]) => [user, arn]));
   const secretOf = (user) => byUser.get(user);

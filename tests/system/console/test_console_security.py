@@ -62,8 +62,10 @@ def test_a_user_and_an_acl_from_the_console_apply_to_clients():
         browser.click("Add user")
         browser.submit("Add", user="alice", password="pässword")
         browser.see("alice\tSCRAM-SHA-512")
+        cluster.moldau("users", "set", "alice", stdin="leaked")
         browser.click("Add user")
         browser.submit("Add", harm="its present password stops working", user="alice", password="pässword")
+        assert "SCRAM-SHA-256" not in cluster.moldau("users", "list")
         assert produce_as(plane, cluster, "alice", "pässword") is None
         browser.click("Add ACL")
         browser.submit("Add", harm="gets its first ACL", principal="User:alice", operation="Read", resource="t")
