@@ -2,8 +2,9 @@
 #include "backup/steps.h"
 #include "base/array.h"
 #include "base/assert.h"
+#include "base/conf.h"
 #include "base/minmax.h"
-#include "meta/admin/admin.h"
+#include "meta/admin/exchange.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
 
@@ -148,6 +149,17 @@ static struct str find_former_value(const struct backup_topic *topic, struct str
 	return STR_NULL;
 }
 
+static bool is_longer_retention(const struct backup_topic *then, struct str name, struct str value)
+{
+	int64_t limit;
+
+	if (value.len < 0 || !conf_parse_int(conf_trim(value), &limit))
+		return false;
+	if (str_is(name, "retention.ms"))
+		return control_keeps_retention(limit, then->retention_ms);
+	return str_is(name, "retention.bytes") && control_keeps_retention(limit, then->retention_bytes);
+}
+
 static void compare_setting(struct backup_restore *r,
 			    const struct describe_configs_response_describe_configs_resource_result *now)
 {
@@ -156,6 +168,8 @@ static void compare_setting(struct backup_restore *r,
 
 	/* The restore sets it anew, and says so. */
 	if (str_is(now->name, "retention.paused.until.ms"))
+		return;
+	if (is_longer_retention(&restore_selected_topic(r)->stored, now->name, now->value))
 		return;
 	if (then.len < 0 && now->config_source != META_TOPIC)
 		return;

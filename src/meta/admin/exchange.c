@@ -136,18 +136,59 @@ static void exchange_partition(struct control *x, const struct meta_topic *prese
 	put_partition(x, present, p, &successor);
 }
 
-/* Gives `place` the settings of t. With kv, those instead. */
-static void move_settings(struct control *x, const struct meta_topic *t, const struct meta_topic *place, struct str *kv)
+struct own_settings {
+	struct str *kv;
+	uint32_t pairs;
+};
+
+static struct own_settings copy_settings(struct control *x, const struct meta_topic *t)
 {
 	const struct meta_conf *own = meta_conf(x->m, "topics", str_of(t->name));
-	uint32_t pairs = own ? own->kv_n : 0;
+	struct own_settings copy = { .pairs = own ? own->kv_n : 0 };
 
-	if (!kv) {
-		kv = control_alloc(x, 2 * (size_t)pairs, sizeof *kv);
-		for (size_t i = 0; i < 2 * (size_t)pairs; i++)
-			kv[i] = str_of(own->kv[i]);
+	copy.kv = control_alloc(x, 2 * (size_t)copy.pairs, sizeof *copy.kv);
+	for (size_t i = 0; i < 2 * (size_t)copy.pairs; i++)
+		copy.kv[i] = str_of(own->kv[i]);
+	return copy;
+}
+
+/* With the topic's own value of that setting, or without any if it has the default. */
+static struct own_settings take_setting(struct control *x, struct own_settings from, const struct meta_topic *t,
+					const char *name)
+{
+	const char *value = meta_conf_get(x->m, "topics", str_of(t->name), name);
+	struct str *kv = control_alloc(x, 2 * (size_t)from.pairs + 2, sizeof *kv);
+	size_t n = 0;
+
+	for (size_t i = 0; i < 2 * (size_t)from.pairs; i += 2) {
+		if (str_is(from.kv[i], name))
+			continue;
+		kv[n++] = from.kv[i];
+		kv[n++] = from.kv[i + 1];
 	}
-	control_put_conf(x, "topics", str_of(place->name), kv, pairs);
+	if (value) {
+		kv[n++] = str_of(name);
+		kv[n++] = str_of(value);
+	}
+	return (struct own_settings){ kv, (uint32_t)(n / 2) };
+}
+
+static void exchange_settings(struct control *x, const struct meta_topic *present, const struct meta_topic *restored)
+{
+	const struct image_conf now = meta_resolve_topic_conf(x->m, x->conf, x->node, present);
+	const struct image_conf then = meta_resolve_topic_conf(x->m, x->conf, x->node, restored);
+	const struct own_settings kept = copy_settings(x, present);
+	struct own_settings successor = { NULL, 0 };
+
+	successor.kv = control_renew_pause(x, restored, &successor.pairs);
+	if (!successor.kv)
+		successor = copy_settings(x, restored);
+	if (control_keeps_retention(now.retention_ms, then.retention_ms))
+		successor = take_setting(x, successor, present, "retention.ms");
+	if (control_keeps_retention(now.retention_bytes, then.retention_bytes))
+		successor = take_setting(x, successor, present, "retention.bytes");
+	control_put_conf(x, "topics", str_of(restored->name), kept.kv, kept.pairs);
+	control_put_conf(x, "topics", str_of(present->name), successor.kv, successor.pairs);
 }
 
 static void move_topic(struct control *x, const struct meta_topic *t, const struct meta_topic *place,
@@ -171,7 +212,6 @@ void control_exchange_topics(struct control *x, const struct restore_operation *
 	const struct meta_origin origin = meta_complete_origin(x->m, restored, present, op, x->now_ms, x->arena);
 	struct meta_origin kept = { .ends = { NULL, 0 } };
 	int32_t kept_epoch = history_of_topic(present).last_epoch + 1;
-	uint32_t pairs;
 
 	/* A restore that began below feature level 9 has recorded no origin. */
 	if (meta_origin_is_recorded(&origin)) {
@@ -189,6 +229,5 @@ void control_exchange_topics(struct control *x, const struct restore_operation *
 	move_topic(x, restored, present, &origin, (struct topic_mirror){ MIRROR_TOPIC_NONE, { NULL, 0 } });
 	for (int32_t p = 0; p < max(present->parts_n, restored->parts_n); p++)
 		exchange_partition(x, present, restored, p, kept_epoch);
-	move_settings(x, present, restored, NULL);
-	move_settings(x, restored, present, control_renew_pause(x, restored, &pairs));
+	exchange_settings(x, present, restored);
 }
