@@ -115,7 +115,8 @@ static bool was_copied_by_rollback(struct plan *plan, const struct acl *acl)
 	if (!is_granted_on(plan->spec, acl, original))
 		return false;
 	diagnose(&plan->warnings, (struct place){ 0 },
-		 "%.*s keeps its access to %.*s, which a rollback has left; delete that topic, or declare it",
+		 "%.*s keeps its access to %.*s, which a rollback has left; delete that topic and its ACLs, or "
+		 "declare it",
 		 TEXT_STR(acl->principal), TEXT_STR(acl->name));
 	return true;
 }
