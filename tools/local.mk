@@ -139,6 +139,7 @@ moldau_SOURCES += %D%/tier/store_options.c %D%/tier/store_options.h %D%/backup/s
 moldau_SOURCES += %D%/backup/restore.h %D%/backup/report.c %D%/backup/operation.c %D%/backup/erasure.c
 moldau_SOURCES += %D%/backup/relatives.c %D%/backup/relatives.h %D%/backup/shortfall.c %D%/backup/shortfall.h
 moldau_SOURCES += %D%/backup/lost_ends.c %D%/backup/lost_ends.h
+moldau_SOURCES += %D%/backup/original.c %D%/backup/original.h %D%/control/clusters_original.c
 moldau_SOURCES += %D%/traffic/clients.c %D%/traffic/findings.c %D%/traffic/findings.h %D%/traffic/hot_key.c \
 	%D%/traffic/hot_key.h %D%/traffic/overview.c %D%/traffic/overview.h %D%/traffic/screen.c %D%/traffic/screen.h \
 	%D%/traffic/top.c

@@ -13,6 +13,7 @@ src_meta_libmeta_a_SOURCES += %D%/admin/mirrored_settings.c %D%/admin/mirrored_s
 src_meta_libmeta_a_SOURCES += %D%/clock.c %D%/clock.h %D%/level.c %D%/level.h %D%/admin/upgrade.c %D%/admin/upgrade.h
 src_meta_libmeta_a_SOURCES += %D%/admin/tier_requests.c %D%/admin/tier_requests.h
 src_meta_libmeta_a_SOURCES += %D%/restore.c %D%/restore.h %D%/values.c %D%/links.c %D%/links.h
+src_meta_libmeta_a_SOURCES += %D%/managed_spec.h
 src_meta_libmeta_a_SOURCES += %D%/backups.c %D%/backups.h %D%/admin/backup_requests.c %D%/admin/backup_requests.h
 src_meta_libmeta_a_SOURCES += %D%/admin/erasure.c %D%/admin/erasure.h
 src_meta_libmeta_a_SOURCES += %D%/restore_operations.c %D%/restore_operations.h %D%/admin/restore_requests.c \

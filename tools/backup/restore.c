@@ -1,6 +1,7 @@
 /* restore.c - moldau restore. man/moldau-restore.1 */
 #include "backup/restore.h"
 #include "meta/restore_operations.h"
+#include "original.h"
 #include "restore.h"
 #include "shortfall.h"
 #include "tools/command.h"
@@ -136,6 +137,8 @@ static void print_result(const struct backup_session *session, const struct back
 			json_object_set_new(json, "is_incomplete", json_true());
 		if (newer_records)
 			json_object_set(json, "newer_records", newer_records);
+		if (is_dry_run && !r->topic)
+			json_object_set_new(json, "original", original_describe(r));
 		cli_print_json(json, JSON_INDENT(2));
 	} else {
 		drop_shown_differences(session, &report);

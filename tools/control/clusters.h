@@ -39,6 +39,12 @@ int clusters_verify_backup(const struct clusters_command *cmd);
 int clusters_delete_backup(const struct clusters_command *cmd);
 int clusters_restore(const struct clusters_command *cmd);
 
+/* clusters_original.c: for a backup whose cluster the control plane does not know. `contents` is its report. */
+/* Adds to a restore's request the original's size, version and backups, except where options replace them. */
+void clusters_keep_original(const struct cli *c, const json_t *contents, json_t *request);
+/* Adds to the report's differences what the new cluster will lack. */
+void clusters_add_differences(json_t *contents);
+
 /* clusters_update.c */
 int clusters_scale(const struct clusters_command *cmd);
 int clusters_set_type(const struct clusters_command *cmd);
@@ -88,9 +94,10 @@ int clusters_set_registry(const struct clusters_command *cmd);
 bool clusters_add_security(const struct cli *c, bool creating, json_t *request);
 /*
  * Adds to a restore's request what keeps the new cluster as closed as the original, except where options replace that.
- * `backup` is from the control plane's list, and `original` from the backup's report. Returns an exit code.
+ * That includes the configuration of an original that the control plane does not know. `backup` is from the control
+ * plane's list, and `contents` is the backup's report. Returns an exit code.
  */
-int clusters_keep_security(const struct cli *c, const json_t *backup, const json_t *original, json_t *request);
+int clusters_keep_security(const struct cli *c, const json_t *backup, const json_t *contents, json_t *request);
 int clusters_set_security(const struct clusters_command *cmd);
 int clusters_import_ca(const struct clusters_command *cmd);
 

@@ -472,7 +472,7 @@ static int report_contents(const struct clusters_command *cmd, json_t *contents)
 	return CLI_FAILED;
 }
 
-/* A backup without a known cluster gets the defaults of `create`. NULL after a message. */
+/* A backup without a known cluster begins with the defaults of `create`. NULL after a message. */
 static json_t *build_restore_request(const struct clusters_command *cmd, bool has_original)
 {
 	const struct cli *c = cmd->cli;
@@ -493,9 +493,10 @@ int clusters_restore(const struct clusters_command *cmd)
 	json_t *backup, *request = NULL, *contents = NULL, *response = NULL;
 	int status = find_backup(cmd, cli_value(cmd->cli, "from", cmd->name), &backup);
 	const char *id = record_text(backup, "backupId");
+	bool is_known = record_get(backup, "clusterArn") != NULL;
 	int64_t at_ms = 0;
 
-	if (status == CLI_OK && !(request = build_restore_request(cmd, record_get(backup, "clusterArn") != NULL)))
+	if (status == CLI_OK && !(request = build_restore_request(cmd, is_known)))
 		status = CLI_USAGE;
 	if (status == CLI_OK && cli_has(cmd->cli, "bump-offsets"))
 		json_object_set_new(request, "bumpOffsets", json_integer(max(backup_read_bump_option(cmd->cli), 0)));
@@ -503,12 +504,16 @@ int clusters_restore(const struct clusters_command *cmd)
 		status = choose_time(cmd, id, &at_ms);
 	if (status == CLI_OK)
 		status = read_contents(cmd, id, at_ms, false, &contents);
+	if (status == CLI_OK && !is_known) {
+		clusters_keep_original(cmd->cli, contents, request);
+		clusters_add_differences(contents);
+	}
 	if (status == CLI_OK && cli_has(cmd->cli, "dry-run"))
 		status = verify_contents(cmd, id, contents);
 	if (status == CLI_OK)
 		status = report_contents(cmd, contents);
 	if (status == CLI_OK && !cli_has(cmd->cli, "dry-run"))
-		status = clusters_keep_security(cmd->cli, backup, record_get(contents, "security"), request);
+		status = clusters_keep_security(cmd->cli, backup, contents, request);
 	if (status == CLI_OK && cli_has(cmd->cli, "at")) {	/* a relative time would move on */
 		json_object_set(request, "atMs", record_get(contents, "time_ms"));
 		json_object_set_new(request, "timeOption", json_string(cli_value(cmd->cli, "at", "")));

@@ -7,7 +7,9 @@
 #include "base/conf.h"
 #include "base/mem.h"
 #include "clusters.h"
+#include "control/store/records.h"
 #include "iam_command.h"
+#include "impact/settings.h"
 #include "json/record.h"
 #include "os/disk/file_os.h"
 #include "tools/oauth_client.h"
@@ -144,7 +146,7 @@ static bool has_method(const json_t *original, const char *name)
 }
 
 /* Why the original's authentication cannot be taken from the backup. NULL: it can. */
-static const char *find_missing_authentication(const json_t *original)
+static const char *find_missing_authentication(const json_t *original, const json_t *spec)
 {
 	if (!json_is_object(original))
 		return "this restore point is from a release before 0.11.0, and lacks the security settings";
@@ -153,8 +155,8 @@ static const char *find_missing_authentication(const json_t *original)
 		return "the original was not a managed cluster";
 	if (has_method(original, "tls"))
 		return "the original accepted client certificates, whose CAs are not in the backup";
-	if (has_method(original, "oauth"))
-		return "the original accepted OAuth, whose issuer and audience are not in the backup";
+	if (has_method(original, "oauth") && !spec_get_oauth(spec))
+		return "the original accepted OAuth, whose issuer and audience are not in this restore point";
 	return NULL;
 }
 
@@ -166,6 +168,9 @@ static void keep_listeners(const struct cli *c, const json_t *original, json_t *
 			    json_pack("{s:{s:{s:b}, s:{s:b}}, s:{s:b}}", "sasl", "scram", "enabled",
 				      has_method(original, "scram"), "iam", "enabled", has_method(original, "iam"),
 				      "unauthenticated", "enabled", has_method(original, "none")));
+	if (has_method(original, "oauth"))
+		json_object_set_new(record_get(changes, "clientAuthentication.sasl"), "moldauOAuth",
+				    json_pack("{s:b}", "enabled", true));
 	if (cli_has(c, "encryption"))
 		return;
 	json_object_set_new(in_transit, "clientBroker",
@@ -173,21 +178,30 @@ static void keep_listeners(const struct cli *c, const json_t *original, json_t *
 	json_object_set(in_transit, "inCluster", record_get(original, "encrypts_replication"));
 }
 
+/*
+ * The ACLs name subjects and groups, so they mean the same only with the same claims. A known original may have changed
+ * its issuer since the restore point, so then the issuer has to be named.
+ */
+static void keep_oauth(json_t *original, bool is_known, json_t *oauth)
+{
+	const json_t *issuer = record_get(oauth, "issuer");
+
+	if (issuer ? json_equal(issuer, record_get(original, "issuer")) : !is_known)
+		json_object_update_missing(oauth, original);
+}
+
 static bool denies_by_default(const json_t *original)
 {
-	const json_t *value = json_object_get(record_get(original, "settings"), "allow.everyone.if.no.acl.found");
+	const json_t *value = json_object_get(record_get(original, "settings"), OPEN_SETTING);
 
 	return json_is_string(value) && strcmp(json_string_value(value), "false") == 0;
 }
 
-/* As the text of a configuration. A managed cluster has no super.users, and is more closed without them. */
-static json_t *encode_settings(const json_t *original)
+/* As the text of a configuration. */
+static json_t *encode_settings(const json_t *settings)
 {
-	json_t *settings = json_copy(record_get(original, "settings"));
-	struct buf base64;
-
-	json_object_del(settings, "super.users");
 	char *text = json_dumps(settings, JSON_COMPACT);
+	struct buf base64;
 
 	buf_init(&base64, 2 * strlen(text) + 8);
 	base64_append(&base64, BASE64_STANDARD, bytes_of_str(str_of(text)));
@@ -195,7 +209,6 @@ static json_t *encode_settings(const json_t *original)
 
 	buf_release(&base64);
 	free(text);
-	json_decref(settings);
 	return encoded;
 }
 
@@ -228,25 +241,47 @@ static bool needs_settings(const struct cli *c, const json_t *known, const json_
 	return denies_by_default(original) && json_is_true(record_get(known, "security.allowsWithoutAcl"));
 }
 
-int clusters_keep_security(const struct cli *c, const json_t *backup, const json_t *original, json_t *request)
+/* The point's access settings are those that a broker ran with, so they go before those of its configuration. */
+static void keep_settings(const struct cli *c, const json_t *known, const json_t *contents, json_t *request)
 {
+	const json_t *original = record_get(contents, "security");
+	bool keeps_access = needs_settings(c, known, original);
+	json_t *settings = json_object();
+
+	if (!known)
+		json_object_update(settings, spec_get_server_properties(record_get(contents, "original.spec")));
+	json_object_del(settings, OPEN_SETTING);
+	if (keeps_access)
+		json_object_update(settings, record_get(original, "settings"));
+	/* A managed cluster has no super.users, and is more closed without them. */
+	json_object_del(settings, "super.users");
+	if (json_object_size(settings) > 0)
+		json_object_set_new(request, "serverProperties", encode_settings(settings));
+	json_decref(settings);
+	/* The cluster must stay closed when a new configuration replaces these settings. */
+	if (keeps_access && denies_by_default(original))
+		json_object_set_new(record_get(request, "provisioned"), "moldauDenyByDefault", json_true());
+}
+
+int clusters_keep_security(const struct cli *c, const json_t *backup, const json_t *contents, json_t *request)
+{
+	const json_t *original = record_get(contents, "security"), *spec = record_get(contents, "original.spec");
 	const json_t *known = record_get(backup, "clusterArn") ? backup : NULL;
 	const char *missing = known ? find_surplus_authentication(record_get(known, "security"), original) :
-				      find_missing_authentication(original);
+				      find_missing_authentication(original, spec);
+	json_t *changes = record_get(request, "provisioned");
 
 	if (missing && !cli_has(c, "auth")) {
 		cli_error("--auth is needed", missing,
-			  "Give --auth and --client-ca as the original had them, or --auth none for an open cluster.");
+			  "Give --auth, --client-ca and --oauth-* as the original had them, or --auth none for an open "
+			  "cluster.");
 		return CLI_USAGE;
 	}
 	if (!known && !cli_has(c, "auth"))
-		keep_listeners(c, original, record_get(request, "provisioned"));
-	if (!needs_settings(c, known, original))
-		return CLI_OK;
-	json_object_set_new(request, "serverProperties", encode_settings(original));
-	/* The cluster must stay closed when a new configuration replaces these settings. */
-	if (denies_by_default(original))
-		json_object_set_new(record_get(request, "provisioned"), "moldauDenyByDefault", json_true());
+		keep_listeners(c, original, changes);
+	if (json_is_true(record_get(spec_get_oauth(changes), "enabled")))
+		keep_oauth(spec_get_oauth(spec), known != NULL, spec_get_oauth(changes));
+	keep_settings(c, known, contents, request);
 	return CLI_OK;
 }
 

@@ -9,6 +9,7 @@
 #include "auth/settings.h"
 #include "base/mem.h"
 #include "base/properties.h"
+#include "control/backups/kept.h"
 #include "control/launcher/launcher.h"
 #include "control/listeners.h"
 #include "control/security/certificates.h"
@@ -91,10 +92,20 @@ static json_t *build_client_settings(const struct cluster *cluster)
 	return settings;
 }
 
-/* argv has n arguments so far. */
-static void add_restore_options(const char **argv, size_t n, const json_t *restore, bool is_dry_run)
+/* Whether the cluster's backup retention is the original's or the request's, and not merely the default. */
+static bool has_chosen_retention(const struct cluster *cluster, const json_t *restore)
 {
-	if (is_dry_run)
+	struct uuid id;
+
+	if (spec_json_backup_retention_ms(cluster_get_spec(cluster)))
+		return true;
+	return uuid_parse(str_of(restore_get_backup_id(restore)), &id) && kept_find_owner(cluster->control, &id);
+}
+
+/* argv has n arguments so far. cluster is NULL in a dry run. */
+static void add_restore_options(const char **argv, size_t n, const json_t *restore, const struct cluster *cluster)
+{
+	if (!cluster)
 		argv[n++] = "--dry-run";
 	if (json_is_true(restore_get_clone(restore)))
 		argv[n++] = "--clone";
@@ -106,7 +117,8 @@ static void add_restore_options(const char **argv, size_t n, const json_t *resto
 		argv[n++] = "--accept-open-access";
 	if (json_is_true(record_get(restore, "restoreRevokedAccess")))
 		argv[n++] = "--restore-revoked-access";
-	argv[n] = "--accept-shorter-retention";	/* it has the original's, unless the request names another */
+	if (cluster && has_chosen_retention(cluster, restore))
+		argv[n] = "--accept-shorter-retention";
 }
 
 /* A new string: where the cluster that makes the backup has its volumes. NULL: there are none to read. */
@@ -148,7 +160,7 @@ static bool spawn_command(struct restore_command *command, const struct control 
 	if (verifies)
 		argv[n] = "verify";
 	else
-		add_restore_options(argv, n, restore, !cluster);
+		add_restore_options(argv, n, restore, cluster);
 	if (shm_mkdir(command->directory) != OK)
 		return false;
 	if (!write_settings(store, build_store_settings(control, restore)))

@@ -70,6 +70,7 @@ static enum step_result restore_backup(struct operation *op)
 
 	if (status->state == COMMAND_SUCCEEDED) {
 		step_set_detail(op, "transactions that were open are aborted");
+		credentials_note_change(op->cluster->control);
 		return STEP_DONE;
 	}
 	if (status->state == COMMAND_INTERRUPTED && restore_get_restarts(restore) < RESTARTS_MAX) {
@@ -88,8 +89,11 @@ static enum step_result restore_backup(struct operation *op)
 	return STEP_WAIT;
 }
 
+/* The backup may have users whose secrets this cluster does not have. They are removed before they can log in. */
 static enum step_result admit_clients(struct operation *op)
 {
+	if (backups_is_closed(op->cluster) && !credentials_are_current(op->cluster))
+		return STEP_WAIT;
 	if (restore_drop_is_closed(cluster_get_restore(op->cluster)) == 0)
 		cluster_save(op->cluster);
 	const struct meta *meta = step_need_metadata(op);

@@ -12,8 +12,8 @@
 #include "control/operations/update.h"
 #include "control/security/certificates.h"
 #include "control/store/store.h"
+#include "meta/managed_spec.h"
 
-#define RESOURCE "security"		/* of kind "brokers"; no broker reads it */
 #define KEY "record"
 #define VALUE_MAX (1u << 20)
 #define RETRY_MS 200
@@ -76,7 +76,7 @@ static json_t *select_settings(const json_t *spec)
 /* A new object, or NULL if the quorum has no record of this cluster. */
 static json_t *read_quorum_record(const struct cluster *cluster, const struct meta *meta)
 {
-	const char *text = meta_conf_get(meta, "brokers", STR(RESOURCE), KEY);
+	const char *text = meta_conf_get(meta, "brokers", STR(META_SPEC_RESOURCE), KEY);
 	json_t *record = text ? json_loads(text, 0, NULL) : NULL;
 
 	if (strcmp(security_get_cluster_arn(record), cluster->arn) == 0)
@@ -260,20 +260,39 @@ static void on_written(void *ctx, int err, int64_t zxid, const struct q_op_resul
 	(void)ctx, (void)err, (void)zxid, (void)results, (void)n;
 }
 
-static void write_quorum_record(struct cluster *cluster, const struct meta *meta)
+static void write_quorum_record(struct cluster *cluster, const struct meta *meta, const char *spec)
 {
-	const struct meta_conf *old = meta_conf(meta, "brokers", STR(RESOURCE));
+	const struct meta_conf *old = meta_conf(meta, "brokers", STR(META_SPEC_RESOURCE));
 	char *text = json_dumps(cluster_get_security(cluster), JSON_COMPACT);
 	struct buf value;
 
 	buf_init(&value, VALUE_MAX);
-	meta_put_conf(&value, (const struct str[]){ STR(KEY), str_of(text) }, 1);
-	const struct q_op op = { .kind = old ? Q_SET : Q_CREATE, .path = STR("/config/brokers/" RESOURCE),
+	meta_put_conf(&value, (const struct str[]){ STR(KEY), str_of(text), STR(META_SPEC_KEY), str_of(spec) }, 2);
+	const struct q_op op = { .kind = old ? Q_SET : Q_CREATE, .path = STR(META_SPEC_PATH),
 				 .value = bytes_of_buf(&value), .version = old ? old->version : -1 };
 
 	q_multi(monitor_quorum_client(cluster), &op, 1, on_written, NULL);
 	buf_release(&value);
 	free(text);
+}
+
+/* A new string. The spec of a running update may yet be rolled back. */
+static char *format_settled_spec(struct cluster *cluster)
+{
+	const struct operation *update = update_find_running(cluster);
+	const json_t *before = update ? operation_get_spec_before(update) : NULL;
+
+	return json_dumps(before ? before : cluster_get_spec(cluster), JSON_COMPACT | JSON_SORT_KEYS);
+}
+
+static bool is_quorum_current(const struct cluster *cluster, const struct meta *meta, const char *spec)
+{
+	const char *stored_spec = meta_conf_get(meta, "brokers", STR(META_SPEC_RESOURCE), META_SPEC_KEY);
+	json_t *record = read_quorum_record(cluster, meta);
+	bool has_record = json_equal(record, cluster_get_security(cluster));
+
+	json_decref(record);
+	return has_record && stored_spec && strcmp(stored_spec, spec) == 0;
 }
 
 void security_record_update(struct cluster *cluster, const struct meta *meta)
@@ -282,12 +301,11 @@ void security_record_update(struct cluster *cluster, const struct meta *meta)
 	if (control_now_ms() < cluster->security.retry_ms ||
 	    !store_is_durable(cluster->control->store, cluster->security.revision))
 		return;
-	json_t *record = read_quorum_record(cluster, meta);
-	bool is_current = json_equal(record, cluster_get_security(cluster));
+	char *spec = format_settled_spec(cluster);
 
-	json_decref(record);
-	if (is_current)
-		return;
-	cluster->security.retry_ms = control_now_ms() + RETRY_MS;
-	write_quorum_record(cluster, meta);
+	if (!is_quorum_current(cluster, meta, spec)) {
+		cluster->security.retry_ms = control_now_ms() + RETRY_MS;
+		write_quorum_record(cluster, meta, spec);
+	}
+	free(spec);
 }

@@ -21,7 +21,7 @@
 
 /* SECURE-1. update: the record of the running update, or NULL. True: the spec had other settings. */
 bool security_record_adopt(struct cluster *cluster, const struct meta *meta, json_t *update);
-/* After that: records a change of the spec, and copies the record to the quorum. */
+/* After that: records a change of the spec, and copies the record and the spec (meta/managed_spec.h) to the quorum. */
 void security_record_update(struct cluster *cluster, const struct meta *meta);
 /* SECURE-2 */
 bool security_record_allows_brokers(const struct cluster *cluster);

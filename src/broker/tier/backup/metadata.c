@@ -5,6 +5,7 @@
 #include "broker/tier/backup/round.h"
 #include "meta/admin/admin.h"
 #include "meta/directories.h"
+#include "meta/managed_spec.h"
 #include "meta/origin.h"
 #include "meta/restore_operations.h"
 
@@ -394,8 +395,15 @@ static void read_state(struct round *r, const char *directory)
 	}
 }
 
-/* The nodes below the directory, as they are. With `only`, just that one. */
-static void copy_nodes(struct round *r, const char *directory, const char *only, struct backup_nodes *to)
+/* The settings of single brokers do not fit another cluster. */
+static bool is_for_whole_cluster(struct str path)
+{
+	return str_is(path, "/config/brokers/default") || str_is(path, META_SPEC_PATH);
+}
+
+/* The nodes below the directory, as they are. is_wanted may be NULL. */
+static void copy_nodes(struct round *r, const char *directory, bool (*is_wanted)(struct str path),
+		       struct backup_nodes *to)
 {
 	struct tier_nodes nodes = tier_await_nodes(&r->job, str_of(directory), true);
 
@@ -405,7 +413,7 @@ static void copy_nodes(struct round *r, const char *directory, const char *only,
 			r->metadata.is_managed = true;
 		if (node->value.len <= 0 || str_is(node->path, directory))
 			continue;
-		if (only && !str_is(node->path, only))
+		if (is_wanted && !is_wanted(node->path))
 			continue;
 		to->nodes[to->nodes_n++] = (struct backup_nodes_node){
 			.path = str_of_bytes(round_keep(r, node->path.p, (size_t)node->path.len)),
@@ -423,8 +431,7 @@ void round_read_metadata(struct round *r)
 	read_state(r, "/topics");
 	read_state(r, "/config/topics");
 	if (r->makes_point) {
-		/* The settings of single brokers do not fit another cluster. */
-		copy_nodes(r, "/config/brokers", "/config/brokers/default", &m->nodes);
+		copy_nodes(r, "/config/brokers", is_for_whole_cluster, &m->nodes);
 		copy_nodes(r, "/config/groups", NULL, &m->nodes);
 		copy_nodes(r, "/acls", NULL, &m->nodes);
 		copy_nodes(r, "/quotas", NULL, &m->nodes);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/conf.h"
+#include "control/advertised.h"
 #include "control/api/backup_routes.h"
 #include "control/api/permissions.h"
 #include "control/api/routes.h"
@@ -24,8 +25,8 @@
 #define TIME_MS_MAX (INT64_C(1) << 47)
 #define RESTORED_INTERVAL_MS 60000	/* of a cluster whose original's is not known */
 
-#define BACKUP_MEMBERS \
-	{ "intervalMs", SHAPE_INTEGER, .required = true, .max = BACKUP_INTERVAL_MS_MAX }, \
+#define BACKUP_MEMBERS(needs_interval) \
+	{ "intervalMs", SHAPE_INTEGER, .required = (needs_interval), .max = BACKUP_INTERVAL_MS_MAX }, \
 	{ \
 		"retentionMs", SHAPE_INTEGER, .max = BACKUP_RETENTION_MS_MAX \
 	}
@@ -34,13 +35,14 @@
 		name, SHAPE_BOOLEAN, .required = false \
 	}
 
-const struct shape backup_shape[] = { BACKUP_MEMBERS, { 0 } };
+const struct shape backup_shape[] = { BACKUP_MEMBERS(true), { 0 } };
 const struct shape update_backup_shape[] = {
 	{ "currentVersion", SHAPE_STRING, .required = true, .min = 1, .max = 128 },
-	BACKUP_MEMBERS,
+	BACKUP_MEMBERS(true),
 	{ 0 },
 };
 
+static const struct shape backup_changes_shape[] = { BACKUP_MEMBERS(false), { 0 } };
 static const struct shape group_changes_shape[] = {
 	{ "instanceType", SHAPE_STRING, .min = 5, .max = 32 },
 	{ "clientSubnets", SHAPE_STRINGS, .min = 1, .max = 3 },
@@ -55,7 +57,7 @@ static const struct shape changes_shape[] = {
 	{ "clientAuthentication", SHAPE_OBJECT, .members = authentication_shape },
 	{ "encryptionInfo", SHAPE_OBJECT, .members = encryption_shape },
 	{ "storageMode", SHAPE_STRING, .values = "LOCAL|TIERED" },
-	{ "moldauBackup", SHAPE_OBJECT, .members = backup_shape },
+	{ "moldauBackup", SHAPE_OBJECT, .members = backup_changes_shape },
 	FLAG("moldauDenyByDefault"),
 	{ 0 },
 };
@@ -64,6 +66,8 @@ const struct shape restore_backup_shape[] = {
 	{ "clusterName", SHAPE_STRING, .required = true, .min = 1, .max = 64 },
 	{ "provisioned", SHAPE_OBJECT, .members = changes_shape },
 	{ "serverProperties", SHAPE_STRING, .min = 1, .max = 2 * CONFIGURATION_TEXT_MAX },
+	/* Within `provisioned`, a size would turn off the auto-scaling of Express brokers. */
+	{ "volumeSize", SHAPE_INTEGER, .min = 1, .max = 16384 },
 	{ "atMs", SHAPE_INTEGER, .min = 1, .max = TIME_MS_MAX },
 	{ "timeOption", SHAPE_STRING, .min = 1, .max = 80 },
 	{ "bumpOffsets", SHAPE_INTEGER, .max = INT32_MAX },
@@ -301,6 +305,9 @@ static json_t *build_spec(const struct call *call, const json_t *owner)
 		spec_put_backup(spec, json_pack("{s:i}", "intervalMs", RESTORED_INTERVAL_MS));
 	json_object_update_recursive(spec, changes);
 	json_decref(changes);
+	if (record_get(call->input, "volumeSize"))
+		ebs_storage_put_volume_size(spec_get_ebs_storage_info(spec),
+					    json_incref(record_get(call->input, "volumeSize")));
 	/* An earlier release allowed public access to an open cluster. It comes back private instead of not at all. */
 	if (listeners_find_warning(spec) && !spec_get_connectivity_info(json_object_get(call->input, "provisioned")))
 		node_group_drop_connectivity_info(spec_get_broker_node_group_info(spec));
@@ -327,6 +334,16 @@ static bool add_server_properties(struct call *call, json_t *spec)
 	return is_valid || call_fail(call, API_BAD_REQUEST, "serverProperties", "%s", why);
 }
 
+/*
+ * A clone that advertised the original's proxy would send its clients on to the original, which has the same users and
+ * the same CA, and so would accept their records.
+ */
+static void drop_proxy_of_original(json_t *spec)
+{
+	if (json_object_del(spec_get_server_properties(spec), ADVERTISED_SETTING) == 0)
+		spec_drop_configuration_info(spec);
+}
+
 static json_t *build_restore(const struct call *call, const struct uuid *id)
 {
 	const json_t *changes = json_object_get(call->input, "provisioned");
@@ -341,6 +358,7 @@ static json_t *build_restore(const struct call *call, const struct uuid *id)
 	json_object_del(restore, "clusterName");
 	json_object_del(restore, "provisioned");
 	json_object_del(restore, "serverProperties");
+	json_object_del(restore, "volumeSize");
 	restore_put_backup_id(restore, backups_format_id(id));
 	return restore;
 }
@@ -391,8 +409,11 @@ static struct cluster *begin_restore(struct call *call, const struct uuid *id)
 		return NULL;
 	json_t *spec = build_spec(call, owner), *tags = json_deep_copy(backup_get_tags(owner));
 	struct cluster *cluster = NULL;
+	bool is_valid = add_server_properties(call, spec);
 
-	if (add_server_properties(call, spec))
+	if (json_is_true(restore_get_clone(call->input)))
+		drop_proxy_of_original(spec);
+	if (is_valid)
 		cluster = create_begin(call, spec, tags, json_deep_copy(backup_get_serverless(owner)));
 	json_decref(spec);
 	json_decref(tags);
