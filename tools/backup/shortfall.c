@@ -8,6 +8,7 @@
 #include "meta/state.h"
 #include "os/disk/disk_os.h"
 #include "tools/admin_command.h"
+#include "wire/offset_gaps.h"
 
 #define OPEN_FILES_MAX 16
 #define ROWS_MAX 20
@@ -59,6 +60,21 @@ static int64_t find_log_end(struct disk *disk, const struct log_replica *replica
 	return max(end, (int64_t)base);
 }
 
+/*
+ * A restored cluster continues its original's backup after a gap, so the point may end far above the original's logs.
+ * What such a log has within the gap is in no restore point. Returns the gap's start, or -1 if the log ends in none.
+ */
+static int64_t find_gap_around(const struct backup_topic *topic, int32_t partition, int64_t log_end)
+{
+	struct offset_gaps gaps = { .bounds_n = 0 };
+
+	origin_gaps_find(topic->gaps, partition, &gaps);
+	for (int32_t i = 0; i < gaps.bounds_n; i += 2)
+		if (gaps.bounds[i] < log_end && log_end < gaps.bounds[i + 1])
+			return gaps.bounds[i];
+	return -1;
+}
+
 static void compare_log(struct scan *scan, const struct log_replica *replica, const struct uuid *id, const char *path)
 {
 	const struct backup_source *s = scan->source;
@@ -69,11 +85,17 @@ static void compare_log(struct scan *scan, const struct log_replica *replica, co
 
 	uuid_text(id, key);
 	snprintf(key + UUID_TEXT, sizeof key - UUID_TEXT, "-%d", (int)replica->partition);
+	for (const struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++) {
+		if (!uuid_eq(&t->stored.id, id))
+			continue;
+		int64_t gap_start = find_gap_around(&t->stored, replica->partition, end);
+
+		topic = t->stored.name;
+		if (gap_start >= 0)
+			start = min(start, gap_start);
+	}
 	if (end <= start || end <= record_int(json_object_get(scan->longest, key), "end"))
 		return;
-	for (const struct source_topic *t = s->topics; t < array_end(s->topics, s->topics_n); t++)
-		if (uuid_eq(&t->stored.id, id))
-			topic = t->stored.name;
 	json_object_set_new(scan->longest, key,
 			    json_pack("{so si sI sI so}", "topic", str_to_json(topic), "partition",
 				      (int)replica->partition, "start", (json_int_t)start, "end", (json_int_t)end,

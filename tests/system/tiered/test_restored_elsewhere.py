@@ -1,13 +1,14 @@
 """A control plane that does not know the original restores a managed cluster with its settings
 (docs/recovery/restoring-a-cluster.md)."""
 
+import json
 import os
 import shutil
 import ssl
 from pathlib import Path
 
 from harness.cluster import BUILD, wait_for
-from harness.control.backups import SMALL, backup_id, clusters, launch, wait_backed_up
+from harness.control.backups import SMALL, backup_id, clusters, fill, launch, wait_backed_up
 from harness.control_plane import ControlPlane
 from harness.identity_provider import IdentityProvider
 from harness.isolated import isolated
@@ -110,3 +111,24 @@ def test_a_clone_does_not_send_its_clients_to_the_original():
         with Connection(address) as connection:
             (broker,) = connection.call("Metadata", 12, topics=[], allow_auto_topic_creation=False)["brokers"]
         assert f"{broker['host']}:{broker['port']}" == address
+
+
+@isolated
+def test_the_last_records_of_the_original_are_listed_after_another_cluster_has_continued_its_backup():
+    def verify(volumes):
+        done = plane.run(f"{BUILD}/moldau", "backup", "verify", "--set", f"rsm.config.storage.root={plane.dir}/tier",
+                         "--log-dir", volumes, "--output", "json")
+        return [(row["topic"], row["start"], row["end"]) for row in json.loads(done.stdout)["newer_records"]]
+
+    with ControlPlane() as plane:
+        old = fill(launch(plane, "create", "shop", *SMALL, "--backup", "400ms"))
+        os.rename(f"{plane.dir}/tier", "unmounted")
+        old.moldau("produce", "orders", stdin="three\n")
+        shutil.copytree(old.volume("broker-1") / "orders-0", "saved/orders-0")
+        clusters(plane, "delete", "shop", "--force")
+        os.rename("unmounted", f"{plane.dir}/tier")
+        new = launch(plane, "restore", "shop", "--force")
+        new.moldau("produce", "orders", stdin="four\n")
+        wait_backed_up(new)
+        assert verify("saved") == [("orders", 2, 3)]
+        assert verify(f"{new.dir}/volumes") == []
