@@ -433,6 +433,18 @@ static int report_verification(const struct clusters_command *cmd, json_t *resul
 	return is_whole ? CLI_OK : CLI_FAILED;
 }
 
+/*
+ * Once a restored cluster has taken a backup over, the newest point is that cluster's, and says nothing about the
+ * records of an original that still runs. So the backup is no younger than a running cluster itself knows it to be.
+ */
+static void apply_own_age(const json_t *backup, int64_t listed_ms, json_t *result)
+{
+	int64_t own_ms = record_get(backup, "ageMs") ? listed_ms - record_int(backup, "ageMs") : 0;
+
+	if (json_is_true(record_get(backup, "isBehind")) && own_ms < record_int(result, "complete_ms"))
+		json_object_set_new(result, "complete_ms", own_ms > 0 ? json_integer(own_ms) : json_null());
+}
+
 int clusters_verify_backup(const struct clusters_command *cmd)
 {
 	int64_t earliest_ms = shortfall_read_max_age(cmd->cli);
@@ -441,10 +453,12 @@ int clusters_verify_backup(const struct clusters_command *cmd)
 	if (earliest_ms < 0)
 		return CLI_USAGE;
 	int status = find_backup(cmd, cmd->name, &backup);
+	int64_t listed_ms = backup_wall_ms();
 
 	if (status == CLI_OK)
 		status = read_contents(cmd, record_text(backup, "backupId"), cli_time(cmd->cli, "at", 0), true,
 				       &result);
+	apply_own_age(backup, listed_ms, result);
 	if (status == CLI_OK)
 		status = report_verification(cmd, result, earliest_ms);
 	json_decref(result);

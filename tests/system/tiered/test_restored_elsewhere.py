@@ -1,10 +1,11 @@
 """A control plane that does not know the original restores a managed cluster with its settings
 (docs/recovery/restoring-a-cluster.md)."""
 
-import json
+import contextlib
 import os
 import shutil
 import ssl
+import time
 from pathlib import Path
 
 from harness.cluster import BUILD, wait_for
@@ -30,7 +31,7 @@ def share_store():
     os.mkdir("bucket")
     Path("store.conf").write_text(f"rsm.config.storage.root={os.path.abspath('bucket')}\n")
     Path("key").write_text("k" * 32 + "\n")
-    return "--tiered-storage", "store.conf", "--backup-key-file", "key"
+    return "--tiered-storage", os.path.abspath("store.conf"), "--backup-key-file", os.path.abspath("key")
 
 
 def describe_orders(plane, address, token):
@@ -114,21 +115,21 @@ def test_a_clone_does_not_send_its_clients_to_the_original():
 
 
 @isolated
-def test_the_last_records_of_the_original_are_listed_after_another_cluster_has_continued_its_backup():
-    def verify(volumes):
-        done = plane.run(f"{BUILD}/moldau", "backup", "verify", "--set", f"rsm.config.storage.root={plane.dir}/tier",
-                         "--log-dir", volumes, "--output", "json")
-        return [(row["topic"], row["start"], row["end"]) for row in json.loads(done.stdout)["newer_records"]]
-
-    with ControlPlane() as plane:
+def test_the_restore_points_of_a_successor_do_not_count_for_the_original():
+    options = share_store()
+    with ControlPlane(*options) as plane:
         old = fill(launch(plane, "create", "shop", *SMALL, "--backup", "400ms"))
-        os.rename(f"{plane.dir}/tier", "unmounted")
-        old.moldau("produce", "orders", stdin="three\n")
-        shutil.copytree(old.volume("broker-1") / "orders-0", "saved/orders-0")
-        clusters(plane, "delete", "shop", "--force")
-        os.rename("unmounted", f"{plane.dir}/tier")
-        new = launch(plane, "restore", "shop", "--force")
-        new.moldau("produce", "orders", stdin="four\n")
-        wait_backed_up(new)
-        assert verify("saved") == [("orders", 2, 3)]
-        assert verify(f"{new.dir}/volumes") == []
+        os.mkdir("elsewhere")
+        with contextlib.chdir("elsewhere"), ControlPlane(*options, "--listen", "127.0.0.1:9081") as other:
+            new = launch(other, "restore", "shop", "--from", backup_id(old), "--force")
+            new.moldau("produce", "orders", stdin="four\n")
+            wait_for("the original has stopped its backups",
+                     lambda: clusters(plane, "describe", "shop")["moldauBackupStatus"]["isBehind"], 60)
+            written_ms = time.time() * 1000
+            old.moldau("produce", "orders", stdin="three\n")
+            wait_backed_up(new)
+            result = clusters(plane, "verify-backup", "shop")
+            assert [(row["topic"], row["start"], row["end"]) for row in result["newer_records"]] == [("orders", 2, 3)]
+            assert result["complete_ms"] < written_ms
+            result = clusters(other, "verify-backup", "shop")
+            assert result["newer_records"] == [] and result["complete_ms"] > written_ms
