@@ -289,7 +289,7 @@ bool print_field_mask(printer *p, const protobuf_layout &layout, const pb::Messa
 bool print_any_json(printer *p, const protobuf_layout &layout, const pb::Message &message)
 {
 	for (const protobuf_field &field : layout.fields)
-		if (is_set(field, message))
+		if (!field.is_null_value && is_set(field, message))
 			return print_field(p, field, message);
 	return put(p, "null");
 }

@@ -185,3 +185,7 @@ def test_a_map_entry_with_an_enum_value_that_proto2_lacks_is_unknown(proto2):
     assert shown.pop("@unknown_bytes") > 0 and shown == {"id": 0, "kinds": {"1": "ONE"}}
     row = proto2.exchange(SCHEMA_ROW, data)
     assert row.count(b"ONE") == 1 and b"ZERO" not in row and b"kinds.#2\0" in row
+
+
+def test_a_null_with_another_number_than_0_is_no_number(proto3):
+    assert json.loads(proto3.decode(sized(19, b"\x08\5")))["json"] is None
