@@ -421,9 +421,11 @@ void agent_register(struct agent *a)
 		register_workers(a);
 		return;
 	}
-	if (agent_is_outvoted(a) || may_be_replaced_machine(a))
+	if (agent_is_outvoted(a))
 		return;
-	if (!a->registering && (a->told || !a->restore.has_stored_position))	/* it may turn out to be lost */
+	bool is_position_checked = a->told || !a->restore.has_stored_position;	/* it may turn out to be lost */
+
+	if (!a->registering && is_position_checked && !may_be_replaced_machine(a))
 		register_broker(a);
 	if (a->rival == 0)		/* of that one it is told */
 		watch_registration(a);
