@@ -293,6 +293,15 @@ static bool unread(void)
 	return poll(&p, 1, 0) > 0 && (p.revents & (POLLERR | POLLNVAL));
 }
 
+/* For a pipe or a file, the C library writes 4 KiB at a time. Each round of fetches still ends with a flush. */
+static void enlarge_output_buffer(void)
+{
+	static char buffer[64 << 10];
+
+	if (!isatty(STDOUT_FILENO))
+		(void)setvbuf(stdout, buffer, _IOFBF, sizeof buffer);
+}
+
 /* Of all partitions; *ret_end: there is nothing more for now. */
 static int read_once(struct consumer *s, bool *ret_end)
 {
@@ -510,6 +519,7 @@ int consume_records(struct kc *k, const struct consume_plan *plan, struct consum
 	s->reader.only_committed = plan->only_committed;
 	s->reader.on_record = on_planned_record;
 	s->reader.ctx = s;
+	enlarge_output_buffer();
 	catch_signals();
 	int st = s->left != 0 ? wait_for_topics(s) : CLI_OK;
 
@@ -630,6 +640,7 @@ static int connect_and_run(struct consumer *s, bool only_committed)
 				   level && strcmp(level, "read_committed") == 0;
 	s->reader.on_record = on_record;
 	s->reader.ctx = s;
+	enlarge_output_buffer();
 	if (st == CLI_OK)
 		st = cli_has(s->c, "group") ? run_in_group(s) : cli_has(s->c, "last") ? print_last(s) : run(s);
 	reader_release(&s->reader);
