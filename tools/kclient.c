@@ -333,6 +333,9 @@ void kc_start_parallel(struct kc *k, int16_t key, int version_max, const struct 
 			.on_done = on_parallel_done, .ctx = &states[i] });
 	}
 	k->parallel = states;
+
+	/* The timer that ends a poll may fire before some that start the calls. Those come first in the next poll. */
+	kc_poll_parallel(k);
 	kc_poll_parallel(k);
 }
 

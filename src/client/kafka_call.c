@@ -18,6 +18,11 @@
 #define METADATA_VERSION 9
 #define FIND_COORDINATOR_VERSION 3	/* the last with a single key */
 
+struct waiting_call {
+	struct waiting_call *next;
+	struct kafka_call call;
+};
+
 struct running_call {
 	struct running_call *next, **link;	/* in cluster->calls */
 	struct kafka_cluster *cluster;
@@ -256,12 +261,42 @@ static void on_timer(struct loop_timer *timer)
 		look_up_route(r);
 }
 
+static struct kafka_call take_oldest_call(struct kafka_cluster *cluster)
+{
+	struct waiting_call *oldest = cluster->oldest;
+	const struct kafka_call call = oldest->call;
+
+	cluster->oldest = oldest->next;
+	mem_free(oldest);
+	return call;
+}
+
+/*
+ * Timers that are due at the same time fire in any order, but pipelined requests must keep theirs: a broker refuses a
+ * producer's batch that overtakes another. So each timer starts the oldest waiting call, whichever call has set it.
+ */
+static void start_oldest_call(struct loop_timer *timer)
+{
+	struct running_call *r = timer->user;
+
+	r->call = take_oldest_call(r->cluster);
+	timer->fire = on_timer;
+	on_timer(timer);
+}
+
 void kafka_cluster_call(struct kafka_cluster *cluster, const struct kafka_call *call)
 {
+	struct waiting_call *waiting = mem_alloc(sizeof *waiting);
 	struct running_call *r = mem_alloc(sizeof *r);
 
-	*r = (struct running_call){ .next = cluster->calls, .link = &cluster->calls, .cluster = cluster, .call = *call,
-				    .timer = { .fire = on_timer, .user = r } };
+	waiting->call = *call;
+	if (cluster->oldest)
+		cluster->newest->next = waiting;
+	else
+		cluster->oldest = waiting;
+	cluster->newest = waiting;
+	*r = (struct running_call){ .next = cluster->calls, .link = &cluster->calls, .cluster = cluster,
+				    .timer = { .fire = start_oldest_call, .user = r } };
 	if (r->next)
 		r->next->link = &r->next;
 	cluster->calls = r;
@@ -275,4 +310,6 @@ void kafka_calls_drop(struct kafka_cluster *cluster)
 		unlink_call(r);
 		mem_free(r);
 	}
+	while (cluster->oldest)
+		(void)take_oldest_call(cluster);
 }

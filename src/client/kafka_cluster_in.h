@@ -29,6 +29,7 @@ struct kafka_cluster {
 	struct kafka_versions versions;	/* of `any`, once it was reached */
 	struct kafka_leaders leaders;
 	struct running_call *calls;
+	struct waiting_call *oldest, *newest;	/* that have not started; `newest` counts only with `oldest` */
 };
 
 /* One attempt: it connects if necessary, negotiates, and sends the request once. */

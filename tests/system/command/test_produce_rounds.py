@@ -4,6 +4,7 @@ import subprocess
 
 from harness import logins
 from harness.cluster import BUILD
+from harness.metrics import scrape, total
 from harness.timing import scaled
 
 
@@ -32,6 +33,15 @@ def test_each_key_keeps_its_order_while_leaders_are_killed(replicated):
     for record in read(cluster, "t"):
         by_key.setdefault(record["key"], []).append(int(record["value"]))
     assert by_key == {f"k{key}": list(range(key, 3 * count, 20)) for key in range(20)}
+
+
+def test_pipelined_batches_arrive_in_order_so_none_is_sent_twice(replicated):
+    cluster, count = replicated(brokers=1, plaintext=True), 100
+    cluster.create_topic("t")
+    cluster.wait_in_sync("t")
+    cluster.moldau("produce", "t", "--batch", "1", stdin="".join(f"{n}\n" for n in range(count)))
+    page = scrape(cluster, "names=moldau")
+    assert total(page, "kafka_network_requestmetrics_requests_total", request="Produce") == count
 
 
 def test_the_round_that_was_queued_behind_a_refused_batch_is_not_sent(replicated):
