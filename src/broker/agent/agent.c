@@ -617,6 +617,7 @@ static void on_tick(struct loop_timer *t)
 	struct agent *a = t->user;
 
 	a->look = true;
+	agent_revisit_pending_topics(a);
 	agent_watch_session(a);
 	agent_renew_lease(a, TICK_US / 1000);
 	agent_update_time(a);

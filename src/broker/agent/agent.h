@@ -203,6 +203,8 @@ enum agent_trust {			/* how far the mirror speaks of what this broker has now */
 enum agent_trust agent_trust(const struct agent *a);
 /* Slots and roles of the topics that are not settled; sets a->pending and the other counts of hosted partitions. */
 void agent_parts(struct agent *a);
+/* At each tick: the next agent_parts() visits every topic that has a pending replica. */
+void agent_revisit_pending_topics(struct agent *a);
 /* A partition of this topic does not lead or serve yet. */
 bool agent_topic_pending(const struct agent *a, struct str name);
 /* Frees the slots of replicas that are no longer hosted here; before topics of the same name get theirs. */

@@ -19,6 +19,7 @@
 #include "part/tier.h"
 
 #define FRESH_US 500000			/* longer than a replica takes to open */
+#define MANY_PENDING 256		/* replicas */
 
 static bool hosted(const struct meta_part *p, int32_t node)
 {
@@ -303,6 +304,23 @@ static void count_reviewed(struct agent *a, struct meta_topic *t, int32_t idx, u
 		log_lost_directory(a, t, idx);
 }
 
+/*
+ * The storage process wakes the agent for each replica that it opens, and each pass visits all unsettled topics. At a
+ * start with thousands of replicas, that would take about as much CPU time as opening them. So a topic that has been
+ * waiting for a while is left out until the next tick, or until its metadata changes.
+ */
+static bool can_wait_for_tick(const struct agent *a, const struct meta_topic *t)
+{
+	return a->pending > MANY_PENDING && t->hosted.fresh + t->hosted.unhosted == 0;
+}
+
+void agent_revisit_pending_topics(struct agent *a)
+{
+	for (uint32_t i = 0; a->pending > 0 && i < a->m->topics_n; i++)
+		if (a->m->topics[i]->hosted.pending > 0)
+			meta_unsettle(a->m, a->m->topics[i]);
+}
+
 static bool settle_topic(void *ctx, struct meta_topic *t)
 {
 	struct agent *a = ctx;
@@ -328,7 +346,7 @@ static bool settle_topic(void *ctx, struct meta_topic *t)
 	}
 	t->review_due = t->hosted.reviewed > 0;
 	meta_count_hosted(a->m, t, 1);
-	return t->hosted.pending + t->hosted.unhosted == 0;
+	return t->hosted.pending + t->hosted.unhosted == 0 || can_wait_for_tick(a, t);
 }
 
 void agent_parts(struct agent *a)
