@@ -25,7 +25,6 @@
 #define ENTRIES_MAX 100000
 
 typedef struct create_acls_request_acl_creation acl_entry;
-typedef struct describe_user_scram_credentials_response_describe_user_scram_credentials_result described_user;
 
 struct access_side {			/* NULL: it does not tell */
 	const struct describe_acls_response *acls;
@@ -340,11 +339,6 @@ static void add_known(struct task *t, struct str key)
 		smap_add(&t->access->known, task_alloc(t, 1, sizeof(struct smap_node)), key);
 }
 
-static struct str make_user_key(struct task *t, struct str name, int8_t mechanism)
-{
-	return task_text(t, "user %d %.*s", mechanism, SHOWN(name));
-}
-
 static void list_known(struct task *t)
 {
 	const struct access_side *here = &t->access->here;
@@ -359,10 +353,6 @@ static void list_known(struct task *t)
 	for (int32_t i = 0; here->quotas && i < here->quotas->entries_n; i++)
 		for (int32_t k = 0; k < here->quotas->entries[i].values_n; k++)
 			add_known(t, make_quota_key(t, make_quota(t, &here->quotas->entries[i]), k));
-	for (int32_t i = 0; here->users && i < here->users->results_n; i++)
-		for (int32_t k = 0; k < here->users->results[i].credential_infos_n; k++)
-			add_known(t, make_user_key(t, here->users->results[i].user,
-						   here->users->results[i].credential_infos[k].mechanism));
 }
 
 /* It is stored, so it must stay the same in every release. */
@@ -591,11 +581,8 @@ static void check_placeholder(struct task *t, const acl_resource *resource)
 static enum item_state judge_missing(struct task *t)
 {
 	struct mirror_definition next = t->definition->stored;
-	bool is_to_be_promoted = false;
 
-	for (int32_t i = 0; i < t->topics_n; i++)
-		is_to_be_promoted |= check_covers(t, t->topics[i]);
-	if (!next.copies_access || !is_to_be_promoted)
+	if (!next.copies_access || !check_covers_any(t))
 		return ITEM_DIFFERENT;
 	if (next.access_checksum == (int32_t)t->access->checksum)
 		return ITEM_EQUAL;	/* the definition has it, so the promotion applies it */
@@ -662,21 +649,6 @@ static void check_quota(struct task *t, const struct alter_client_quotas_request
 	}
 }
 
-static void check_user(struct task *t, const described_user *user)
-{
-	bool can_log_in = false;
-
-	for (int32_t i = 0; i < user->credential_infos_n && !can_log_in; i++)
-		can_log_in = smap_find(&t->access->known,
-				       make_user_key(t, user->user, user->credential_infos[i].mechanism)) != NULL;
-	if (can_log_in)
-		inventory_add(t, ITEM_USER, ITEM_EQUAL, user->user, "A user with this name exists in this cluster.");
-	else
-		inventory_add(t, ITEM_USER, ITEM_DIFFERENT, user->user,
-			      "This SCRAM user is missing in this cluster, or has another mechanism, and passwords "
-			      "cannot be copied. Create it with `moldau users set`.");
-}
-
 static void close_list(struct task *t, enum item_kind kind, bool is_known, const char *what, const char *permission)
 {
 	if (is_known)
@@ -701,8 +673,8 @@ void access_check(struct task *t)
 	check_acls(t, if_missing);
 	for (int32_t i = 0; i < a->quotas.entries_n; i++)
 		check_quota(t, &a->quotas.entries[i], if_missing);
-	for (int32_t i = 0; a->source.users && i < a->source.users->results_n; i++)
-		check_user(t, &a->source.users->results[i]);
+	if (a->source.users)
+		users_compare(t, a->source.users, a->here.users, &a->acls);
 	smap_release(&a->known);
 	close_list(t, ITEM_ACL, a->source.acls || a->source.lacks_acls, "ACLs", "Describe");
 	close_list(t, ITEM_QUOTA, a->source.quotas || a->source.lacks_quotas, "quotas", "DescribeConfigs");

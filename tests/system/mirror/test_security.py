@@ -195,17 +195,27 @@ def test_acls_follow_without_the_right_to_write_and_with_every_denial(source, ta
         [("different", "User:later")], findings
 
 
-def test_a_user_with_another_mechanism_is_different(source, target, mirror):
-    def is_different():
-        findings = json.loads(mirror.command("verify", "--output", "json", check=False).stdout)["findings"]
-        return ("user", mirror.name) in [(f["kind"], f["name"]) for f in findings]
+def test_a_user_needs_every_mechanism_and_its_password_stays_unknown(source, target, mirror):
+    def find(user, *accepted):
+        checked = mirror.command("verify", *accepted, "--output", "json", check=False)
+        return {(f["kind"], f["severity"]) for f in json.loads(checked.stdout)["findings"]
+                if f["kind"] in ("user", "password") and f["name"] == user}
 
-    source.moldau("users", "set", mirror.name, "--mechanism", "SCRAM-SHA-512", stdin=PASSWORD)
+    app = f"{mirror.name}-app"
+    for user in mirror.name, app:
+        source.moldau("users", "set", user, stdin=PASSWORD)
+    allow(source, app, ["Read"], "--topic", mirror.name)
     mirror.create(scram(source, mirror.name))
-    for mechanism in "SCRAM-SHA-256", "SCRAM-SHA-512":
-        assert is_different(), mechanism
-        target.moldau("users", "set", mirror.name, "--mechanism", mechanism, stdin=PASSWORD)
-    assert not is_different()
+    assert find(app, "--accept", "password") == {("user", "different")}
+    target.moldau("users", "set", app, "--mechanism", "SCRAM-SHA-512", stdin="mistyped")
+    assert find(app) == {("user", "different"), ("password", "unknown")}
+    target.moldau("users", "set", app, stdin="mistyped")
+    assert find(app) == {("password", "unknown")}
+    assert find(app, "--accept", f"password:{app}") == {("password", "accepted")}
+    source.moldau("users", "delete", app)       # its ACL stays, and would let it in here
+    assert find(app, "--accept", "password") == {("user", "unknown")}
+    target.moldau("users", "delete", app)
+    assert find(app) == set()
 
 
 def test_all_access_is_checked_and_on_request_granted_at_the_promotion(source, target, mirror):

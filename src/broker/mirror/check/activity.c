@@ -51,11 +51,7 @@ void activity_find_last(struct task *t)
 
 void activity_watch(struct task *t)
 {
-	bool covers_any = false;
-
-	for (int32_t i = 0; i < t->topics_n; i++)
-		covers_any |= check_covers(t, t->topics[i]);
-	if (covers_any && t->check.watch_us > 0)
+	if (check_covers_any(t) && t->check.watch_us > 0)
 		task_pause(t, t->check.watch_us);
 }
 

@@ -26,6 +26,7 @@ const char *finding_kind_name(enum item_kind kind)
 		[ITEM_ACL] = "acl",
 		[ITEM_QUOTA] = "quota",
 		[ITEM_USER] = "user",
+		[ITEM_PASSWORD] = "password",
 		[ITEM_TOKEN] = "token",
 		[ITEM_CLIENT_METRICS] = "client_metrics",
 		[FINDING_PRODUCER] = "producer",

@@ -262,10 +262,10 @@ void inventory_doubt(struct task *t, enum item_kind kind, const char *format, ..
 	inventory_of(t)->doubts[kind] = task_copy(t, str_of(text));
 }
 
-/* Partitions and schemas are found through the topics, so the list of those stands for them too. */
+/* Partitions and schemas are found through the topics, and passwords through the users. */
 static bool has_own_list(enum item_kind kind)
 {
-	return kind != ITEM_COMPLETENESS && kind != ITEM_PARTITION && kind != ITEM_SCHEMAS;
+	return kind != ITEM_COMPLETENESS && kind != ITEM_PARTITION && kind != ITEM_SCHEMAS && kind != ITEM_PASSWORD;
 }
 
 void inventory_finish(struct task *t)

@@ -35,6 +35,7 @@ enum item_kind {			/* in the order in which they are shown */
 	ITEM_ACL,
 	ITEM_QUOTA,
 	ITEM_USER,
+	ITEM_PASSWORD,
 	ITEM_TOKEN,
 	ITEM_CLIENT_METRICS,
 	ITEM_KINDS,
@@ -121,6 +122,7 @@ void hidden_judge(struct task *t);
 
 /* Whether the promotion that is checked would stop copying it. */
 bool check_covers(const struct task *t, const struct task_topic *topic);
+bool check_covers_any(const struct task *t);
 /* The offsets from `from` on that the source has, and that are older than the copy. */
 int64_t partitions_count_older(const struct task_topic *topic, int32_t index, int64_t from);
 /* Steps. The second needs the statuses. */
@@ -181,6 +183,12 @@ void permissions_compare(struct task *t, const struct describe_acls_response *so
 			 const struct describe_acls_response *here);
 /* For a topic whose only ACL after the promotion would be the placeholder. */
 void permissions_judge_placeholder(struct task *t, const struct task_topic *topic);
+
+/* ---- users.c: for access_check() ---- */
+
+/* here may be NULL. acls: the source's that concern the mirror. */
+void users_compare(struct task *t, const struct describe_user_scram_credentials_response *source,
+		   const struct describe_user_scram_credentials_response *here, const struct create_acls_request *acls);
 
 /* ---- broker_settings.c ---- */
 

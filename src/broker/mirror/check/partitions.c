@@ -30,6 +30,14 @@ bool check_covers(const struct task *t, const struct task_topic *topic)
 	return t->chooses_all && topic_is_new(topic) && t->definition->stored.state <= MIRROR_PROMOTING;
 }
 
+bool check_covers_any(const struct task *t)
+{
+	for (int32_t i = 0; i < t->topics_n; i++)
+		if (check_covers(t, t->topics[i]))
+			return true;
+	return false;
+}
+
 void partitions_read_ends(struct task *t)
 {
 	for (int32_t i = 0; i < t->topics_n; i++) {
