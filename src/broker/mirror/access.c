@@ -165,15 +165,15 @@ static bool is_wildcard(const acl_resource *resource)
 
 static bool concerns_mirror(const struct task *t, const acl_resource *resource)
 {
-	bool is_single = resource->pattern_type == ACL_LITERAL && !is_wildcard(resource);
+	struct str prefix;
+	bool is_single = !acls_find_prefix(resource, &prefix);
 	const struct task_topic *topic = topics_find(t, resource->resource_name);
 
 	if (resource->resource_type == ACL_GROUP)
 		return !is_single || selection_has(&t->definition->groups, resource->resource_name);
 	if (resource->resource_type != ACL_TOPIC)
 		return resource->resource_type == ACL_TRANSACTIONAL_ID || resource->resource_type == ACL_CLUSTER;
-	return is_single ? topic && topic->conflict.len < 0 :
-			   covers_a_topic(t, is_wildcard(resource) ? STR("") : resource->resource_name);
+	return is_single ? topic && topic->conflict.len < 0 : covers_a_topic(t, prefix);
 }
 
 static struct str describe_acl(struct task *t, const acl_entry *acl)

@@ -45,6 +45,14 @@ static bool wants_acls(const struct task_topic *topic)
 	return topic->source_partitions_n > 0 && (topic_is_new(topic) || topic_is_copied(topic));
 }
 
+bool acls_find_prefix(const acl_resource *resource, struct str *ret)
+{
+	bool is_wildcard = resource->pattern_type == ACL_LITERAL && str_is(resource->resource_name, "*");
+
+	*ret = is_wildcard ? STR("") : resource->resource_name;
+	return is_wildcard || resource->pattern_type != ACL_LITERAL;
+}
+
 /* For everyone, or against an Allow for the same principal. */
 bool acls_is_fence(const acl_resource *resource, int32_t index)
 {
@@ -130,12 +138,11 @@ static void add_acls(struct acl_copy *copy, const acl_resource *resource, struct
 static void add_resource(struct acl_copy *copy, const acl_resource *resource)
 {
 	struct task *t = copy->task;
-	bool is_wildcard = resource->pattern_type == ACL_LITERAL && str_is(resource->resource_name, "*");
-	struct str prefix = is_wildcard ? STR("") : resource->resource_name;
+	struct str prefix;
 
 	if (resource->resource_type != ACL_TOPIC)
 		return;
-	if (resource->pattern_type == ACL_LITERAL && !is_wildcard) {
+	if (!acls_find_prefix(resource, &prefix)) {
 		struct task_topic *topic = topics_find(t, resource->resource_name);
 
 		if (topic && wants_acls(topic))

@@ -289,6 +289,8 @@ void adoption_adopt_topics(struct task *t);
 
 #define ACLS_PLACEHOLDER "User:moldau-mirror-placeholder"
 
+/* False: the resource is a single name. The wildcard has the empty prefix. */
+bool acls_find_prefix(const acl_resource *resource, struct str *ret);
 /* A Deny for writing that seems meant to keep producers from the source during the move. */
 bool acls_is_fence(const acl_resource *resource, int32_t index);
 /* False: the ACL, which has its local name, was never copied. *ret is its copy, which may allow less. */

@@ -131,3 +131,26 @@ def test_more_acls_are_copied_than_one_request_may_create(source, target, mirror
                  "principal": f"User:u{half}-{i}", "operation": 3, "permission_type": 3} for i in range(5001)])
     mirror.command("resume")
     wait_for("all ACLs", lambda: len(principals(target, mirror.name)) == 10002, 60)
+
+
+@pytest.mark.parametrize("pattern", ["prefix", "*"])
+def test_an_acl_of_several_topics_that_the_source_revokes_after_a_first_promotion_is_reported(source, target, mirror,
+                                                                                              pattern):
+    def find():
+        findings = json.loads(mirror.command("verify", "--output", "json", check=False).stdout)["findings"]
+        return [(f["severity"], f["message"]) for f in findings if f["name"] == "User:contractor"]
+
+    acl = "--allow-principal", "User:contractor", "--operation", "Read", "--topic", \
+        f"{mirror.name}*" if pattern == "prefix" else "*"
+    later = f"{mirror.name}-later"
+    source.create_topic(later)
+    source.moldau("acls", "add", *acl)
+    mirror.command("alter", "--copy-access")
+    mirror.wait_copied(later, 0)
+    mirror.command("promote", mirror.name, "--accept", "acl:User:unrelated", "--accept", "quota")
+    assert find() == []
+    source.moldau("acls", "remove", *acl, "--yes")
+    (severity, message), = find()
+    assert severity == "different" and f"exists only in this cluster, and applies to {later}." in message
+    target.moldau("acls", "remove", *acl, "--yes")
+    assert find() == []

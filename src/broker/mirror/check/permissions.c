@@ -134,24 +134,43 @@ static bool is_at_source(struct source_acls *all, struct str topic, described_ac
 }
 
 /* After its promotion, a topic's ACLs are this cluster's own affair. */
-static void compare_topic(struct task *t, struct source_acls *all, const acl_resource *resource)
+static bool is_only_here(struct task *t, struct source_acls *all, const struct task_topic *topic,
+			 const described_acl *acl)
 {
-	const struct task_topic *topic = topics_find_local(t, resource->resource_name);
+	mirror_beat(t->process);
+	return topic && check_covers(t, topic) && !is_at_source(all, topic->source_name, *acl);
+}
 
-	if (resource->resource_type != ACL_TOPIC || resource->pattern_type != ACL_LITERAL)
-		return;
-	if (!topic || !check_covers(t, topic))
-		return;
-	for (int32_t i = 0; i < resource->acls_n; i++) {
+/* NULL, or a topic to which the ACL applies here and not at the source. */
+static const struct task_topic *find_affected_topic(struct task *t, struct source_acls *all,
+						    const acl_resource *resource, const described_acl *acl)
+{
+	struct str prefix;
+
+	if (!acls_find_prefix(resource, &prefix)) {
+		const struct task_topic *topic = topics_find_local(t, resource->resource_name);
+
+		return is_only_here(t, all, topic, acl) ? topic : NULL;
+	}
+	for (int32_t i = 0; i < t->topics_n; i++)
+		if (str_has_prefix(t->topics[i]->name, prefix) && is_only_here(t, all, t->topics[i], acl))
+			return t->topics[i];
+	return NULL;
+}
+
+static void compare_resource(struct task *t, struct source_acls *all, const acl_resource *resource)
+{
+	for (int32_t i = 0; i < resource->acls_n && resource->resource_type == ACL_TOPIC; i++) {
 		const described_acl *acl = &resource->acls[i];
+		const struct task_topic *topic = find_affected_topic(t, all, resource, acl);
 
-		mirror_beat(t->process);
-		if (str_is(acl->principal, ACLS_PLACEHOLDER) || is_at_source(all, topic->source_name, *acl))
+		if (!topic || str_is(acl->principal, ACLS_PLACEHOLDER))
 			continue;
 		inventory_add(t, ITEM_ACL, ITEM_DIFFERENT, acl->principal,
-			      "%s %s on Topic %s exists only in this cluster. If it was removed at the source, remove "
-			      "it here with `moldau acls remove`. Otherwise accept it.",
+			      "%s %s on Topic %.*s%s exists only in this cluster, and applies to %s. If it was removed "
+			      "at the source, remove it here with `moldau acls remove`. Otherwise accept it.",
 			      acl->permission_type == ACL_DENY ? "Deny" : "Allow", acl_operation_name(acl->operation),
+			      SHOWN(resource->resource_name), resource->pattern_type == ACL_PREFIXED ? "*" : "",
 			      topic->name.p);
 	}
 }
@@ -171,7 +190,7 @@ void permissions_compare(struct task *t, const struct describe_acls_response *so
 		mirror_beat(t->process);
 	}
 	for (int32_t i = 0; i < here->resources_n; i++)
-		compare_topic(t, &all, &here->resources[i]);
+		compare_resource(t, &all, &here->resources[i]);
 	buf_release(&all.key);
 	smap_release(&all.keys);
 }
