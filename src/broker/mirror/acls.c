@@ -26,7 +26,6 @@
 #define ACLS_MAX 50000
 #define CONFIGS_VERSION 4
 #define OPEN_SETTING "allow.everyone.if.no.acl.found"
-#define PAIRED_MAX 1000			/* ACLs of a resource that are compared with each other */
 #define TOPICS_PER_UPDATE 1000
 
 typedef struct create_acls_request_acl_creation acl_entry;
@@ -53,18 +52,13 @@ bool acls_find_prefix(const acl_resource *resource, struct str *ret)
 	return is_wildcard || resource->pattern_type != ACL_LITERAL;
 }
 
-/* For everyone, or against an Allow for the same principal. */
+/* A Deny for one principal may be there to lock it out, so it is no fence. */
 bool acls_is_fence(const acl_resource *resource, int32_t index)
 {
-	const struct describe_acls_response_acl_description *deny = &resource->acls[index];
+	const struct describe_acls_response_acl_description *acl = &resource->acls[index];
 
-	if (deny->permission_type != ACL_DENY || deny->operation != ACL_WRITE || !str_is(deny->host, "*"))
-		return false;
-	for (int32_t i = 0; i < resource->acls_n && resource->acls_n <= PAIRED_MAX; i++)
-		if (resource->acls[i].permission_type == ACL_ALLOW && resource->acls[i].operation == ACL_WRITE &&
-		    str_eq(resource->acls[i].principal, deny->principal))
-			return true;
-	return str_is(deny->principal, "User:*");
+	return acl->permission_type == ACL_DENY && acl->operation == ACL_WRITE && str_is(acl->host, "*") &&
+	       str_is(acl->principal, "User:*");
 }
 
 /* It is stored, so it must stay the same in every release. */

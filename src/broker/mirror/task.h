@@ -291,7 +291,7 @@ void adoption_adopt_topics(struct task *t);
 
 /* False: the resource is a single name. The wildcard has the empty prefix. */
 bool acls_find_prefix(const acl_resource *resource, struct str *ret);
-/* A Deny for writing that seems meant to keep producers from the source during the move. */
+/* A Deny of Write for everyone, with which the manual keeps producers from the source during the move. */
 bool acls_is_fence(const acl_resource *resource, int32_t index);
 /* False: the ACL, which has its local name, was never copied. *ret is its copy, which may allow less. */
 bool acls_find_copy(const struct task *t, const struct create_acls_request_acl_creation *acl,

@@ -172,6 +172,9 @@ def test_acls_follow_without_the_right_to_write_and_with_every_denial(source, ta
     allow(source, topic, ["Describe"], "--topic", hidden)
     allow(source, "writer", ["Write"], "--topic", topic)
     allow(source, "owner", ["All"], "--topic", topic)
+    allow(source, "suspended", ["Write"], "--topic", topic)
+    for user in "suspended", "*":
+        source.moldau("acls", "add", "--deny-principal", f"User:{user}", "--operation", "Write", "--topic", topic)
     source.moldau("acls", "add", "--deny-principal", "User:barred", "--operation", "Read", "--topic", topic[:-1],
                   "--resource-pattern-type", "prefixed")
     created = mirror.create(scram(source, topic), "--prefix", "copy.")
@@ -183,9 +186,9 @@ def test_acls_follow_without_the_right_to_write_and_with_every_denial(source, ta
             found = c.call("DescribeAcls", 3, resource_type_filter=2, resource_name_filter=f"copy.{topic}",
                            principal_filter=None, host_filter=None, operation=1, permission_type=1)
         return {(a["principal"], a["operation"], a["permission_type"]) for r in found["resources"] for a in r["acls"]}
-    read, describe_configs, denied, allowed = 3, 10, 2, 3
+    read, write, describe_configs, denied, allowed = 3, 4, 10, 2, 3
     assert acls() == {(f"User:{topic}", read, allowed), (f"User:{topic}", describe_configs, allowed),
-                      ("User:owner", read, allowed), ("User:barred", read, denied)}
+                      ("User:owner", read, allowed), ("User:barred", read, denied), ("User:suspended", write, denied)}
     allow(source, "later", ["Read"], "--topic", topic)
     wait_for("a new ACL follows", lambda: ("User:later", read, allowed) in acls())
 
