@@ -68,7 +68,7 @@ static void print_verdict(const struct check_mirror_response *response)
 	else if (response->findings_n > 0)
 		puts("\nNothing blocks a promotion, but read the warnings first.");
 	else
-		puts("\nNothing would block a promotion, and nothing would be lost.");
+		puts("\nNothing would block a promotion, and nothing that the mirror selects would be lost.");
 }
 
 static void print_json(const struct cli *c, const struct check_mirror_response *response, const json_t *result,

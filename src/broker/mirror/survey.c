@@ -168,13 +168,29 @@ static struct task_topic *add_if_selected(struct task *t, const source_topic *fo
 	return topic;
 }
 
+static bool has_copy(const struct task *t, struct str name)
+{
+	struct image_topic here;
+
+	return image_topic_by_name(t->process->image, name, &here) && here.mirror.state != MIRROR_TOPIC_NONE;
+}
+
+/* A pattern for the applications' topics misses _schemas, without which their records cannot be decoded. */
 static void add_excluded(struct task *t, struct str name)
 {
 	if (!t->check.is_running || !t->chooses_all || belongs_to_brokers(name) || is_own_copy(t, name))
 		return;
-	inventory_add(t, inventory_topic_kind(name), ITEM_EXCLUDED, name, "%s",
-		      survey_selects(t, name) ? "The mirror does not add new topics." :
-						"The mirror does not select it.");
+	enum item_kind kind = inventory_topic_kind(name);
+
+	if (kind == ITEM_SCHEMAS && !t->survey.is_this_cluster && !has_copy(t, name))
+		inventory_add(t, kind, ITEM_DIFFERENT, name,
+			      "No mirror copies the registry's topic, so records with a schema cannot be decoded once "
+			      "the source is gone. Select it with `moldau mirror alter`, or copy it with another "
+			      "mirror. If the copied topics need no schemas from it, accept it.");
+	else
+		inventory_add(t, kind, ITEM_EXCLUDED, name, "%s",
+			      survey_selects(t, name) ? "The mirror does not add new topics." :
+							"The mirror does not select it.");
 }
 
 static void take_topic(struct task *t, const source_topic *found)

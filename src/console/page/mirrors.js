@@ -165,7 +165,7 @@ function checkView(check, values) {
   if (!check.data && !check.error) return m('p', 'Checking the source…');
   return [
     loaded(check, ({ findings, totals = [] }) => [
-      findingsOf(findings) || m('p', 'Nothing would block a promotion, or be lost.'),
+      findingsOf(findings) || m('p', 'Nothing would block a promotion, and nothing selected would be lost.'),
       totalsOf(totals),
     ]),
     m(

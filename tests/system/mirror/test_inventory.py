@@ -110,15 +110,22 @@ def test_each_item_has_a_fate_and_a_promotion_needs_a_confirmation_for_a_topic_t
     assert len(read_committed(target, CONNECT_OFFSETS)) == 2
 
 
-def test_schemas_are_not_carried_over_by_a_mirror_that_begins_at_the_latest_offset(source, target):
+def test_schemas_are_not_carried_over_by_a_mirror_that_misses_them_or_begins_at_the_latest_offset(source, target):
     source.create_topic("_schemas", configs={"cleanup.policy": "compact"})
     fill(source, "_schemas", [b"{}"], keys=[b"{}"])
+    other = Mirror(target, "other")
+    other.create(source)
+    assert ("schemas", "_schemas") in items_by_fate(other)["not_carried_over"]
     mirror = Mirror(target, "latest")
     mirror.create(source, "--topics", "_schemas", "--from-latest")
     mirror.wait_copied("_schemas", 1)
     refused = mirror.command("promote", check=False)
     assert refused.returncode == 1 and "error: schemas:_schemas: The mirror began at" in refused.stderr, refused
-    mirror.command("delete")
+    assert ("schemas", "_schemas") in items_by_fate(other)["left_out"]
+    mirror.command("promote", "--accept-not-carried-over")
+    assert "The source has up to 1 older record" in mirror.command("check").stdout
+    for made in mirror, other:
+        made.command("delete")
     for cluster in source, target:
         cluster.moldau("topics", "delete", "_schemas", "--yes")
 

@@ -233,7 +233,7 @@ static int64_t count_skipped(const struct task_topic *topic)
 	return sum;
 }
 
-static void judge_copied_topic(struct task *t, const struct task_topic *topic)
+static void warn_of_older_records(struct task *t, const struct task_topic *topic)
 {
 	long long skipped = count_skipped(topic);
 
@@ -242,6 +242,10 @@ static void judge_copied_topic(struct task *t, const struct task_topic *topic)
 			    "The mirror began at the topic's latest offsets. The source has up to %lld older record%s, "
 			    "which %s not copied.",
 			    skipped, plural_ending(skipped), skipped == 1 ? "is" : "are");
+}
+
+static void judge_copied_topic(struct task *t, const struct task_topic *topic)
+{
 	activity_judge_topic(t, topic);
 	for (int32_t i = 0; i < topic->partitions; i++)
 		judge_partition(t, topic, i);
@@ -289,6 +293,7 @@ static void judge_topic(struct task *t, const struct task_topic *topic)
 		return;
 	}
 	add_topic(t, topic);
+	warn_of_older_records(t, topic);
 	if (check_covers(t, topic))
 		judge_copied_topic(t, topic);
 	else if (topic->state == MIRROR_TOPIC_PROMOTED)
