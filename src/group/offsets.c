@@ -261,8 +261,7 @@ static struct offset_found found(const struct goffset *o)
 {
 	if (!o)
 		return (struct offset_found){ -1, -1, STR("") };
-	return (struct offset_found){ o->offset, o->leader_epoch == MIRRORED_OFFSET_EPOCH ? -1 : o->leader_epoch,
-				      o->metadata };
+	return (struct offset_found){ o->offset, o->leader_epoch, o->metadata };
 }
 
 void shard_offset(struct shard *s, struct str group, struct str topic, const struct uuid *topic_id,

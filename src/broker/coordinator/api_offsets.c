@@ -367,10 +367,13 @@ static void hide_if_unstable(struct greq *q, struct gshard *sh, fetched_group *g
 		g->error_code = error;
 }
 
-static void fill(fetched_part *to, int32_t partition, const struct offset_found *f)
+static void fill(const struct greq *q, fetched_part *to, int32_t partition, const struct offset_found *f)
 {
+	bool hides_epoch = f->leader_epoch == MIRRORED_OFFSET_EPOCH &&
+			   !str_is(q->call.call.client_id, MIRROR_CLIENT_ID);
+
 	*to = (fetched_part){ .partition_index = partition, .committed_offset = f->offset,
-			      .committed_leader_epoch = f->leader_epoch, .metadata = f->metadata };
+			      .committed_leader_epoch = hides_epoch ? -1 : f->leader_epoch, .metadata = f->metadata };
 }
 
 static void on_offset(void *ctx, struct str topic, const struct uuid *id, int32_t partition,
@@ -406,7 +409,7 @@ static void on_offset(void *ctx, struct str topic, const struct uuid *id, int32_
 		t->partitions_n = 0;
 		return;
 	}
-	fill(&t->partitions[t->partitions_n], partition, f);
+	fill(x->q, &t->partitions[t->partitions_n], partition, f);
 	hide_if_unstable(x->q, x->sh, x->g, topic, &t->partitions[t->partitions_n++]);
 }
 
@@ -452,7 +455,7 @@ static bool fetch_topic(struct greq *q, struct gshard *sh, fetched_group *g, str
 
 		if (sh && !(by_id && e))
 			shard_offset(sh->s, g->group_id, name, &id, parts[i], &f);
-		fill(&to->partitions[i], parts[i], &f);
+		fill(q, &to->partitions[i], parts[i], &f);
 		to->partitions[i].error_code = by_id && e == KAFKA_UNKNOWN_TOPIC_ID ? e : error;
 		if (awaits_restore && f.offset < 0)
 			to->partitions[i].error_code = KAFKA_UNSTABLE_OFFSET_COMMIT;

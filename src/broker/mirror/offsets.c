@@ -119,13 +119,18 @@ static bool has_offsets(struct str protocol_type)
 	return protocol_type.len == 0 || str_is(protocol_type, "consumer") || str_is(protocol_type, "streams");
 }
 
+static bool is_valid_name(struct str name)
+{
+	return name.len > 0 && name.len <= GROUP_NAME_MAX && !memchr(name.p, 0, (size_t)name.len);
+}
+
 static void take_group(struct task *t, const struct list_groups_response_listed_group *listed, int32_t broker)
 {
 	const struct definition *d = t->definition;
 	struct str name = listed->group_id;
 	bool is_share_group = str_is(listed->protocol_type, "share");
 
-	if (name.len <= 0 || name.len > GROUP_NAME_MAX || memchr(name.p, 0, (size_t)name.len)) {
+	if (!is_valid_name(name)) {
 		if (selection_has(&d->groups, name))
 			inventory_add(t, ITEM_GROUP, ITEM_DIFFERENT, name,
 				      "The group id is empty, contains a NUL byte or is longer than %d bytes, so its "
@@ -196,16 +201,39 @@ void offsets_list_groups(struct task *t)
 			.message = &all, .retry_ms = 1, .on_result = on_groups });
 }
 
+/* A copy has no protocol type until it gets a member. */
+static bool may_be_leftover(const struct task *t, const struct list_groups_response_listed_group *listed)
+{
+	if (listed->protocol_type.len > 0 || t->offsets.lacks_groups || t->groups.n == GROUPS_MAX)
+		return false;
+	return t->definition->stored.copy_offsets && is_valid_name(listed->group_id) &&
+	       selection_has(&t->definition->groups, listed->group_id);
+}
+
+static void take_local_group(struct task *t, const struct list_groups_response_listed_group *listed)
+{
+	struct task_group *group = offsets_find_group(t, listed->group_id);
+
+	if (!group && t->check.is_running && may_be_leftover(t, listed)) {
+		group = add_group(t, listed->group_id);
+		group->is_only_here = true;
+	}
+	if (!group)
+		return;
+	group->is_here = true;
+	group->is_used_here |= listed->protocol_type.len > 0;
+}
+
 static void on_local_groups(struct task *t, void *ctx, const struct kafka_result *result)
 {
 	const struct list_groups_response *response = result->response;
 
 	(void)ctx;
+	if (!response || result->code != KAFKA_NONE)
+		inventory_doubt(t, ITEM_GROUP, "A broker of this cluster has not listed its groups. Try again.");
 	for (int32_t i = 0; response && i < response->groups_n; i++) {
-		struct task_group *group = offsets_find_group(t, response->groups[i].group_id);
-
-		if (group && response->groups[i].protocol_type.len > 0)
-			group->is_used_here = true;
+		take_local_group(t, &response->groups[i]);
+		mirror_beat(t->process);
 	}
 }
 
@@ -214,11 +242,12 @@ void offsets_list_local_groups(struct task *t)
 	static const struct list_groups_request all;
 	struct image_broker broker;
 
-	for (uint32_t i = 0; i < image_brokers(t->process->image) && t->groups.n > 0; i++) {
+	for (uint32_t i = 0; i < image_brokers(t->process->image); i++) {
 		image_broker_at(t->process->image, i, &broker);
 		if (!broker.fenced)
 			task_call_local(t, (struct task_request){ .node = broker.id, .key = KAFKA_LIST_GROUPS,
 								  .version = LIST_GROUPS_VERSION, .message = &all,
+								  .retry_ms = LOCAL_RETRY_MS,
 								  .on_result = on_local_groups });
 	}
 }
@@ -364,9 +393,10 @@ static void add_compared_offset(struct task *t, struct group_commit *commit, con
 static bool compare_in_check(struct task *t, struct group_commit *commit)
 {
 	struct task_group *group = commit->group;
+	bool may_have_offsets = commit->has_compared_offsets || group->is_here;
 
 	group->uses_chosen_topic = commit->has_compared_offsets;
-	group->comparison = commit->has_compared_offsets && group->is_selected ? commit->comparison : NULL;
+	group->comparison = may_have_offsets && group->is_selected ? commit->comparison : NULL;
 	arena_release(&group->arena);
 	if (group->comparison)
 		groups_compare(t, group->comparison);
@@ -450,7 +480,10 @@ static bool commit_offsets(struct task *t, struct task_group *group, const struc
 static bool has_offsets_to_copy(struct task *t, struct task_group *group, const struct kafka_result *result,
 				int16_t error, int32_t topics_n)
 {
-	if (result->response && (error == KAFKA_GROUP_ID_NOT_FOUND || (error == KAFKA_NONE && topics_n <= 0))) {
+	/* A check goes on without offsets, since this cluster may still have some. */
+	bool has_none = error == KAFKA_NONE && topics_n <= 0 && !t->check.is_running;
+
+	if (result->response && (error == KAFKA_GROUP_ID_NOT_FOUND || has_none)) {
 		group->state = NULL;
 		if (!group->is_listed && t->definition->stored.detect_groups)
 			remove_group(t, group);
@@ -598,6 +631,12 @@ static void copy_next_group(struct task *t)
 	if (t->offsets.queue_n == 0)
 		return;
 	struct task_group *group = t->offsets.queue[--t->offsets.queue_n];
+
+	if (group->is_only_here) {
+		group->comparison = groups_begin_comparison(t, group, 0, copy_next_group);
+		groups_compare(t, group->comparison);
+		return;
+	}
 	struct task_request call = offsets_build_fetch(t, group, t->offsets.is_final);
 
 	call.route = &group->at_source;

@@ -6,9 +6,9 @@
 
 #include "base/assert.h"
 #include "broker/inter_broker.h"
+#include "group/mirrored_offset.h"
 #include "wire/kafka_error.h"
 
-#define CLIENT_ID "moldau-mirror"
 #define LOCAL_RESPONSE_BYTES_MAX (100U << 20)
 #define ARENA_CHUNK (16U << 10)
 #define WARNINGS_MAX 20
@@ -141,8 +141,8 @@ void task_call_source(struct task *t, struct task_request request)
 static void connect_locally(struct task *t)
 {
 	struct role_env *env = t->process->env;
-	struct kafka_client *self = inter_broker_client(env, t->process->image, env->node_id, CLIENT_ID, 0);
-	struct kafka_client_options options = inter_broker_options(env, CLIENT_ID, LOCAL_RESPONSE_BYTES_MAX);
+	struct kafka_client *self = inter_broker_client(env, t->process->image, env->node_id, MIRROR_CLIENT_ID, 0);
+	struct kafka_client_options options = inter_broker_options(env, MIRROR_CLIENT_ID, LOCAL_RESPONSE_BYTES_MAX);
 	struct str invalid;
 
 	if (self && kafka_bootstrap_check(str_of(kafka_client_address(self)), &invalid))

@@ -30,7 +30,7 @@ typedef struct check_mirror_response_finding finding;
 struct source_partition {
 	int32_t leader, leader_epoch;
 	int64_t end, earlier_end;	/* -1: not known; earlier_end: at the reading before, in a check */
-	int64_t start;			/* in a check, if the copy does not begin at offset 0; otherwise 0 */
+	int64_t start;			/* in a check, if the copy is promoted or begins after 0; otherwise 0 */
 	int64_t copied_end;		/* of a promoted partition here, in a check; -1: not known */
 };
 
@@ -89,7 +89,8 @@ struct task_group {			/* lasts from one round to the next */
 	struct smap_node by_name;
 	char *name;
 	struct kafka_route at_source, here;
-	bool is_listed, is_share_group, is_streams_group, is_used_here;
+	bool is_listed, is_share_group, is_streams_group;
+	bool is_here, is_used_here, is_only_here;	/* by offsets_list_local_groups() */
 	struct group_comparison *comparison;	/* in a check; NULL: the source's offsets were not read */
 	const struct mirror_report_group *report;	/* in a check: the manager's; may be NULL */
 	bool is_selected, has_members, uses_chosen_topic;	/* for a check, which also takes the other groups */
@@ -314,7 +315,7 @@ void access_remember_applied(struct task *t);
 /* ---- offsets.c: steps that copy committed offsets ---- */
 
 void offsets_list_groups(struct task *t);
-/* Marks the listed groups that have members here, or had. */
+/* Marks the groups that this cluster has. A check adds those that the source may have deleted after their copying. */
 void offsets_list_local_groups(struct task *t);
 void offsets_copy(struct task *t);
 /* The groups in order of name. */

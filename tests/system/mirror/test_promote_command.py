@@ -16,6 +16,7 @@ from harness.mirror.mirrors import (
     call_coordinator,
     commit,
     committed,
+    delete_records,
     fill,
     read_committed,
     serve_broker,
@@ -243,3 +244,33 @@ def test_a_producer_that_writes_seldom_is_named_before_and_after_the_promotion(s
     assert [found["message"] for found in mirror.describe()["differences"]] == [left[seldom]]
     mirror.command("delete")
     wait_for("the problem ends with the mirror", lambda: not is_reported(), 60)
+
+
+def test_a_group_that_the_source_deletes_or_rewinds_is_named_while_it_has_the_copied_offset(source, target, mirror):
+    def find():
+        findings = json.loads(mirror.command("verify", "--output", "json", check=False).stdout)["findings"]
+        return {f["name"] for f in findings if f["kind"] == "group"}
+
+    topic, other = add_topic(source, mirror.name), add_topic(source, unique("other"))
+    groups = deleted, emptied, rewound, moved, expired = [f"{topic}-{name}" for name in "abcde"]
+    assert delete_records(source, topic, 2) == 0
+    commit(source, emptied, other, 5)
+    for group in groups:
+        commit(source, group, topic, 1 if group == expired else 5)
+    mirror.create(source)
+    for group in groups:
+        wait_committed(target, group, topic, 2 if group == expired else 5)
+    commit(target, f"{topic}-test", topic, 5)
+    assert find() == set()
+    source.moldau("groups", "delete", deleted)
+    assert txnwire.first_error(call_coordinator(source, emptied, "OffsetDelete", 0, topics=[
+        {"name": topic, "partitions": [{"partition_index": 0}]}])) == 0
+    assert find() == {deleted, emptied}
+    for group in deleted, emptied:
+        target.moldau("groups", "delete", group)
+    mirror.command("promote")
+    commit(target, moved, topic, 8)
+    commit(source, rewound, topic, 3)
+    assert find() == {rewound}
+    commit(target, rewound, topic, 3)
+    assert find() == set()

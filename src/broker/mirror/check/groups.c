@@ -4,13 +4,19 @@
  * The mirror does not overwrite the offsets of a group that has been used here. That may be an application which has
  * moved already, or a rehearsal with its group id, after which the application would repeat or skip records. Nothing
  * tells the two apart, so such a group is different until its offsets are equal or the user accepts it.
+ *
+ * An offset that is still the mirror's copy must equal the source's in any case. A copy stays when the source deletes
+ * the group, and after a promotion it stays when the source rewinds the group. Either is done in order to read records
+ * again, which the application would then skip here.
  */
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/conf.h"
 #include "base/minmax.h"
 #include "base/plural.h"
 #include "broker/mirror/check/inventory.h"
+#include "group/mirrored_offset.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_release.h"
 
@@ -20,6 +26,7 @@ struct position {
 	const struct task_topic *topic;
 	int32_t partition;
 	int64_t source, here;		/* here: -1 if the group has none */
+	bool is_copy;			/* the mirror has committed `here` */
 };
 
 struct group_comparison {
@@ -49,7 +56,7 @@ bool groups_add_offset(struct group_comparison *c, const struct task_topic *topi
 {
 	if (offset < 0 || partition < 0 || partition >= topic->source_partitions_n)
 		return false;
-	c->positions[c->positions_n++] = (struct position){ topic, partition, offset, -1 };
+	c->positions[c->positions_n++] = (struct position){ topic, partition, offset, -1, false };
 	return true;
 }
 
@@ -62,18 +69,26 @@ static int compare_positions(const void *a, const void *b)
 	return (x->partition > y->partition) - (x->partition < y->partition);
 }
 
-static void take_offset(struct task *t, struct group_comparison *c, struct str name, int32_t partition, int64_t offset)
+/* A group that the source lacks and that has committed here is this cluster's own, as is one for a test. */
+static bool is_surplus(const struct task *t, const struct group_comparison *c, const struct position *p)
 {
-	const struct position wanted = { .topic = topics_find_local(t, name), .partition = partition };
+	return p->here >= 0 && check_covers(t, p->topic) && (p->is_copy || !c->group->is_only_here);
+}
 
-	if (!wanted.topic)
+static void take_offset(struct task *t, struct group_comparison *c, struct str name, struct position local)
+{
+	local.topic = topics_find_local(t, name);
+	local.source = -1;
+	if (!local.topic)
 		return;
-	struct position *found = bsearch(&wanted, c->positions, c->positions_n, sizeof wanted, compare_positions);
+	struct position *found = bsearch(&local, c->positions, c->positions_n, sizeof local, compare_positions);
 
-	if (found)
-		found->here = offset;
-	else if (offset >= 0 && check_covers(t, wanted.topic))
-		c->surplus = (struct position){ wanted.topic, partition, -1, offset };
+	if (found) {
+		found->here = local.here;
+		found->is_copy = local.is_copy;
+	} else if (is_surplus(t, c, &local)) {
+		c->surplus = local;
+	}
 }
 
 /* The records that the group would still get at the source, and that the copy lacks. */
@@ -92,10 +107,13 @@ static bool differs(const struct position *p)
 	if (p->here < 0)
 		return true;
 
-	/* They were equal at the promotion, and the application has read on since. */
-	if (p->topic->state == MIRROR_TOPIC_PROMOTED)
-		return p->here < wanted;
-	return max(p->here, start) != max(wanted, start);
+	if (p->topic->state != MIRROR_TOPIC_PROMOTED)
+		return max(p->here, start) != max(wanted, start);
+	if (p->here < wanted)
+		return true;
+
+	/* They were equal at the promotion. The application has read on since, unless the offset is still the copy. */
+	return p->is_copy && p->here > max(p->source, p->topic->source_partitions[p->partition].start);
 }
 
 static struct str describe_difference(struct task *t, const struct group_comparison *c)
@@ -141,9 +159,14 @@ static void on_offsets(struct task *t, void *ctx, const struct kafka_result *res
 
 	c->is_read = is_read(result);
 	for (int32_t i = 0; c->is_read && i < response->topics_n; i++)
-		for (int32_t k = 0; k < response->topics[i].partitions_n; k++)
-			take_offset(t, c, response->topics[i].name, response->topics[i].partitions[k].partition_index,
-				    response->topics[i].partitions[k].committed_offset);
+		for (int32_t k = 0; k < response->topics[i].partitions_n; k++) {
+			const struct offset_fetch_response_offset_fetch_response_partition *p =
+				&response->topics[i].partitions[k];
+
+			take_offset(t, c, response->topics[i].name, (struct position){
+				.partition = p->partition_index, .here = p->committed_offset,
+				.is_copy = p->committed_leader_epoch == MIRRORED_OFFSET_EPOCH });
+		}
 	finish_comparison(t, c);
 }
 
@@ -158,8 +181,9 @@ static void on_share_offsets(struct task *t, void *ctx, const struct kafka_resul
 			&response->groups->topics[i];
 
 		for (int32_t k = 0; k < topic->partitions_n; k++)
-			take_offset(t, c, topic->topic_name, topic->partitions[k].partition_index,
-				    topic->partitions[k].start_offset);
+			take_offset(t, c, topic->topic_name, (struct position){
+				.partition = topic->partitions[k].partition_index,
+				.here = topic->partitions[k].start_offset });
 	}
 	finish_comparison(t, c);
 }
@@ -246,15 +270,36 @@ static void add_surplus_group(struct task *t, const struct task_group *group)
 		      (long long)p->here, p->topic->name.p, p->partition);
 }
 
+static void add_leftover_group(struct task *t, const struct task_group *group)
+{
+	must(group->comparison != NULL);
+	const struct position *p = &group->comparison->surplus;
+
+	if (p->topic)
+		inventory_add(t, ITEM_GROUP, ITEM_DIFFERENT, str_of(group->name),
+			      "The source no longer has the group, but its consumers would continue at the copied "
+			      "offset %lld in %s-%d here. Delete the group here with `moldau groups delete`.",
+			      (long long)p->here, p->topic->name.p, p->partition);
+}
+
+static bool has_no_offsets(const struct group_comparison *c)
+{
+	return !c || (c->positions_n == 0 && !c->surplus.topic);
+}
+
 static void add_group(struct task *t, const struct task_group *group)
 {
 	struct str name = str_of(group->name);
 
-	if (!group->is_selected)
+	if (group->comparison && !group->comparison->is_read && group->comparison->positions_n == 0)
+		inventory_add(t, ITEM_GROUP, ITEM_UNKNOWN, name, "%s", describe_difference(t, group->comparison).p);
+	else if (group->is_only_here)
+		add_leftover_group(t, group);
+	else if (!group->is_selected)
 		inventory_add(t, ITEM_GROUP, ITEM_EXCLUDED, name, "The mirror does not select it.");
 	else if (group->state && group->reason)
 		inventory_add(t, ITEM_GROUP, ITEM_UNKNOWN, name, "%s", group->reason);
-	else if (!group->comparison)
+	else if (has_no_offsets(group->comparison))
 		inventory_add(t, ITEM_GROUP, ITEM_EXCLUDED, name,
 			      "The group has no committed offsets in these topics.");
 	else if (group->is_streams_group && !serves_streams_groups(t))

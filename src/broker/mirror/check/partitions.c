@@ -95,7 +95,7 @@ void partitions_read_starts(struct task *t)
 	for (int32_t i = 0; i < t->topics_n; i++) {
 		struct task_topic *topic = t->topics[i];
 
-		topic->needs_ends = false;
+		topic->needs_ends = topic->is_chosen && topic->state == MIRROR_TOPIC_PROMOTED;
 		for (int32_t k = 0; k < topic->source_partitions_n && topic->is_chosen; k++)
 			topic->needs_ends |= find_copied_start(topic, k) > 0;
 	}
