@@ -307,7 +307,8 @@ static void on_acls(struct task *t, void *ctx, const struct kafka_result *result
 			  "The topics have more than %d ACLs. Mirror them without their ACLs.", ACLS_MAX);
 	if (copy.leaves_some_out && !t->definition->stored.copies_access)
 		task_warn(t, STR("ACLs that allow writing, or allow something for a prefix or for all topics, are not "
-				 "copied. Create them here before clients move, or use --copy-access."));
+				 "copied now. --copy-access adds them at the promotion. Without it, create them here "
+				 "before clients move."));
 	if (copy.closes_some)
 		task_warn(t, STR("Topics without ACLs may be inaccessible at the source, so they are blocked here by "
 				 "a Deny for " ACLS_PLACEHOLDER ". Remove that ACL to allow access to a topic."));
