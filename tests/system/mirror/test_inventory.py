@@ -19,6 +19,7 @@ CONNECT_OFFSETS = "__amazon_msk_connect_offsets_orders_0a1b2c3d-2"
 def source():
     yield from serve_broker({"transaction.max.timeout.ms": 3600000, "offsets.retention.minutes": 60,
                              "log.retention.ms": 168 * 3600000, "replica.lag.time.max.ms": 20000,
+                             "join.new.quorum.enable": "false", "spare.takeover.delay.ms": 3600000,
                              "group.share.max.delivery.count.limit": 20, "group.streams.assignment.interval.ms": 0})
 
 
