@@ -87,7 +87,7 @@ def test_each_item_has_a_fate_and_a_promotion_needs_a_confirmation_for_a_topic_t
     checked = mirror.command("check", check=False)
     printed = checked.stdout
     assert (checked.returncode, mirror.json("check", "--accept-not-carried-over")["ready"]) == (1, True)
-    assert fates["unknown"] == set()
+    assert fates["unknown"] == {("password", "admin")}
     assert "7 items are different or unknown" in printed and "flush.messages=7 is not copied" in printed
     assert printed.splitlines()[0] in (Path(__file__).parents[3] / "docs/reference/mirrors.md").read_text()
 

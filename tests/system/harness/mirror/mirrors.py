@@ -54,7 +54,9 @@ class Mirror:
         self.target, self.name = target, name
 
     def command(self, verb, *args, check=True):
-        return self.target.moldau("mirror", verb, self.name, *args, check=check)
+        """Every secured cluster of the harness has the user admin, with the same password."""
+        accepted = ("--accept", "password:admin") if verb in ("check", "verify", "promote") else ()
+        return self.target.moldau("mirror", verb, self.name, *args, *accepted, check=check)
 
     def json(self, verb, *args):
         return json.loads(self.command(verb, *args, "--output", "json").stdout)
