@@ -37,10 +37,10 @@ other_feature_tests() {
 unit_tests() {
 	run "make check, without planted bugs" suite gcc -v mutants
 }
-unit_tests_and_clang() {
+unit_tests_with_both_compilers() {
 	unit_tests
 	step_seconds=${CHECK_STEP_SECONDS:-$((6 * 3600))}
-	run_part long clang
+	clang_unit_tests
 }
 take_part() {	# take_part NAME: fails unless it was asked for. The caller runs its steps.
 	is_among "$1" "$parts" && parts=$(echo "$parts " | sed "s/ $1 / /g")
@@ -66,14 +66,17 @@ short_checks() {
 	# The tests of all features include the short ones.
 	if [ -n "$has_features" ]; then all_system_tests; else run "system tests, one for each feature" named_system; fi
 	finish_lanes
+	# The lane has built it. This shell still has to learn whether that succeeded, and whether LeakSanitizer works.
+	[ -z "$has_clang" ] || build_with_clang || has_clang=''
 	if [ -n "$has_clang" ]; then
-		start_lane computing 5 "the unit tests, and the part clang" unit_tests_and_clang
+		start_lane computing 5 "the unit tests, with gcc and clang" unit_tests_with_both_compilers
 	else
 		unit_tests
 	fi
 	[ -z "$has_features" ] || other_feature_tests
 	run "counted work" tests/unit/counted-work
 	run "torture: kill -9 of every role, 20 s" "$MOLDAU_BUILD/tests/torture/kill9" --seconds 20
+	[ -z "$has_clang" ] || clang_simulators
 	finish_lanes
 }
 
