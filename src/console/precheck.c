@@ -134,9 +134,12 @@ static void judge_passwords(struct precheck *check, const struct describe_user_s
 {
 	const struct alter_user_scram_credentials_request *q = check->message;
 
-	for (int32_t i = 0; i < q->upsertions_n; i++)
+	for (int32_t i = 0; i < q->upsertions_n; i++) {
 		if (may_exist(r, q->upsertions[i].name))
 			impact_of_new_password(&check->impact, q->upsertions[i].name);
+		else
+			q->upsertions[i].is_new = true;	/* so that the broker holds the request to this finding */
+	}
 }
 
 /* ---- ACLs ---- */

@@ -47,6 +47,7 @@ static scram_upsertion make_upsertion(struct kc *k, const struct user_change *us
 		.iterations = change->iterations,
 		.salt = { salt, SALT_BYTES },
 		.salted_password = { salted, digest_bytes(digest) },
+		.is_new = user->is_new,
 	};
 
 	crypto_os()->random(salt, SALT_BYTES);

@@ -22,6 +22,7 @@ struct user_change {
 	struct str name;
 	struct credential_change credentials[SCRAM_SHA_512 + 1];	/* by mechanism */
 	bool disconnects;		/* with its new password, the user's connections are closed */
+	bool is_new;			/* Moldau refuses the change if the user exists; Apache Kafka does not */
 };
 
 /* The named users, each with its own error code, or all if n is 0. The list is empty after a failure. */

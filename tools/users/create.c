@@ -7,6 +7,7 @@
  *   2. Add the ACLs, which may be added twice.
  *   3. Print the configuration, or write it to --file.
  *   4. Store the password. It comes after step 3, so that no user has a generated password that nobody has seen.
+ *      The broker refuses it if another command has created the user since step 1.
  *   5. Wait until every live broker has the ACLs and accepts the login.
  */
 #include <errno.h>
@@ -444,6 +445,12 @@ static int check_impact(struct creation *n)
 	return status;
 }
 
+/* As when several replicas of an application run the same command. */
+static bool was_created_alike(struct creation *n)
+{
+	return n->is_password_given && ask_any_broker(n, login_check_password) == OK;
+}
+
 /*
  * For both mechanisms, so that a replaced password works with neither. If the cluster refuses, as for a user that comes
  * from a secret, the former file has the password that still works. After a timeout, either password may be in force.
@@ -455,7 +462,13 @@ static int store_password(struct creation *n, const char *former_file)
 	struct kc_outcome *result;
 
 	change.disconnects = n->exists && users_should_disconnect(n->k, n->c, n->user);
+	change.is_new = !cli_has(n->c, "reset-password");
 	(void)ops_alter_users(n->k, &change, 1, &result);
+	if (change.is_new && result->code == KAFKA_POLICY_VIOLATION && was_created_alike(n)) {
+		n->exists = true;
+		n->stores_password = false;
+		return CLI_OK;
+	}
 	int status = kc_report(n->k, "cannot change the user", *result);
 
 	if (status == CLI_OK)
@@ -466,6 +479,9 @@ static int store_password(struct creation *n, const char *former_file)
 		printable_line(stderr, "%s has its former contents again.", path);
 	else
 		printable_line(stderr, "The password in the configuration was not stored, so do not use it.");
+	if (n->grants.n > 0)
+		suggest_line(stderr, "The ACLs were added. `moldau acls list --principal User:%s` shows them.",
+			     n->user);
 	return status;
 }
 

@@ -139,6 +139,20 @@ static bool check_owner(struct admin *x, const struct auth_user *user, alter_res
 	return false;
 }
 
+/*
+ * Two clients may both find that a user is missing. Only one of them may create it, or the other's password would be
+ * lost unnoticed. A request that is repeated after a lost response is recognized by its salt, which is random.
+ */
+static bool check_is_new(const struct auth_user *existing, const struct change *c, alter_result *result)
+{
+	if (!existing || !c->upsertion || !c->upsertion->is_new)
+		return true;
+	if (str_eq(str_of_bytes(existing->credentials[c->mechanism - 1].salt), str_of_bytes(c->upsertion->salt)))
+		return true;
+	return refuse(result, KAFKA_POLICY_VIOLATION,
+		      "Somebody else has just created this user, and it keeps the password that they chose");
+}
+
 /* All changes of one user take effect together, or none does. */
 static void alter_user(struct admin *x, const struct change *v, uint32_t n, alter_result *result)
 {
@@ -155,6 +169,8 @@ static void alter_user(struct admin *x, const struct change *v, uint32_t n, alte
 		     refuse(result, KAFKA_DUPLICATE_RESOURCE,
 			    "A user credential cannot be altered twice in the same request") :
 		     apply_change(x, &v[i], &user, result);
+	for (uint32_t i = 0; ok && i < n; i++)
+		ok = check_is_new(existing, &v[i], result);
 	if (ok && !existing && x->state->users_n + x->writes_n > ADMIN_RECORDS_MAX)
 		ok = refuse(result, KAFKA_POLICY_VIOLATION, "A cluster can have at most 100000 users");
 	if (!ok)

@@ -1,8 +1,10 @@
 """`moldau users create`: the printed configurations work with real clients, and a second try locks nobody out.
 tests/interop/security tries Java's."""
+import fcntl
 import json
 import os
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import confluent_kafka
 import pytest
@@ -52,6 +54,23 @@ def acls(cluster, user):
 
 def has_user(cluster, user):
     return user in {u["user"] for u in cluster.json("users", "list")}
+
+
+@pytest.mark.parametrize(("user", "late_password", "status"), [("rival", "second", 1), ("replica", "first", 0)])
+def test_of_two_concurrent_commands_only_one_stores_a_password(cluster, user, late_password, status):
+    """The late command has looked the user up, and is held by a full pipe while it prints the configuration."""
+    reader, writer = os.pipe()
+    os.write(writer, bytes(fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ)))
+    with ThreadPoolExecutor() as pool:
+        late = pool.submit(create, cluster, user, "--produce", "raced", password=late_password, stdout=writer)
+        wait_for("its ACLs", lambda: acls(cluster, user))
+        assert create(cluster, user, password="first").returncode == 0
+        os.read(reader, 1 << 20)
+        assert late.result().returncode == status, late.result().stderr
+    os.close(reader)
+    os.close(writer)
+    assert ("just created this user" in late.result().stderr) == (status == 1)
+    assert can_log_in(cluster, user, "first") and not can_log_in(cluster, user, "second")
 
 
 def test_librdkafka_produces_consumes_and_commits_a_transaction_and_may_do_no_more(cluster):
