@@ -242,7 +242,7 @@ def test_a_mistyped_command_fails_its_part(tmp_path, part):
     assert re.search("rnu: (command )?not found", release.output) and " two" in release.output.split("parts yet:")[1]
 
 
-@pytest.mark.parametrize("broken", ["", "system", "unit", "clang", "drill", "lint"])
+@pytest.mark.parametrize("broken", ["", "system", "unit", "clang", "seeds", "drill", "lint"])
 def test_ci_runs_each_step_once_and_fails_with_any(tmp_path, broken):
     release = Release(tmp_path)
     checks = release.top / "tools/build/check"
@@ -250,16 +250,17 @@ def test_ci_runs_each_step_once_and_fails_with_any(tmp_path, broken):
         script.write(ATTEMPT + """
             check_format() { :; }; lint_project() { :; }; build_tests() { :; }; short_programs() { :; }
             short_system() { attempt system; }; suite() { attempt unit; }; build_with_clang() { :; }
+            clang_unit_tests() { run clang attempt clang; }; clang_simulators() { run seeds attempt seeds; }
             other_feature_tests() { run drill attempt drill; }""")
     shutil.copy(TOOLS / "check/parts.txt", checks)
-    for part in "clang", "lint":
-        (checks / f"long/{part}.sh").write_text(f"run {part} attempt {part}\n")
+    (checks / "long/lint.sh").write_text("run lint attempt lint\n")
     for program in release.top / "tests/unit/counted-work", release.out / "gcc/tests/torture/kill9":
         program.parent.mkdir(parents=True)
         program.symlink_to(shutil.which("true"))
     (release.out / (broken or "none")).write_text("false")
     done = run("env", f"CHECK_DIR={release.out}", release.top / "check", "--also", "features", "lint", "clang")
-    assert sorted((release.out / "ran").read_text().split()) == ["clang", "drill", "lint", "system", "unit"], done
+    steps = sorted((release.out / "ran").read_text().split())
+    assert steps == ["clang", "drill", "lint", "seeds", "system", "unit"], done
     assert done.returncode == (1 if broken else 0), done
 
 
