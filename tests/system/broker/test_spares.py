@@ -90,7 +90,9 @@ def test_two_hosts_are_lost_one_after_the_other(cluster):
     wait_for_spares(cluster, [spare(2, "it is down")], ["spare broker 2 is not ready: it is down"])
     assert replica_sets(cluster) == [[1, 3, 4]] * PARTITIONS
     assert voters(cluster) == [1, 3, 4]
-    assert "replicas that a spare has taken over from this broker are removed" in cluster.brokers[3].log()
+    # Its old replicas were set aside. It has deleted them, or was needed first and continues from them.
+    assert "were set aside" in cluster.brokers[3].log()
+    assert not glob.glob(f"{cluster.brokers[3].log_dir}/*-stray")
 
     # The second returns with empty disks. Its settings call it a voter, and it must not become a fourth one.
     cluster.brokers[2].wipe()
@@ -123,5 +125,6 @@ def test_a_returning_host_keeps_the_only_copy_that_was_given_up(cluster):
     wait_for_spares(cluster, [spare(owner.id, "it is down")], [down])
     owner.start()
     wait_for("the others are deleted", lambda: not glob.glob(f"{owner.log_dir}/t-*"))
+    wait_for("their log line", lambda: "replicas that a spare has taken over from this broker" in owner.log())
     kept = glob.glob(f"{owner.log_dir}/one-0*")
     assert len(kept) == 1 and kept[0].endswith("-stray"), kept
