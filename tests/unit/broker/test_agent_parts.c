@@ -8,12 +8,15 @@
 #include "base/conf.h"
 #include "broker/agent/agent.h"
 #include "log/log.h"
+#include "part/role.h"
 #include "tests/unit/memdisk.h"
 #include "tests/unit/testbatch.h"
 #include "meta/level.h"
 
 #define TIMERS 8
 #define CALLS 64
+#define MANY_PENDING 256		/* as in agent_parts.c */
+#define PARTS 300
 
 struct qclient {
 	const struct q_events *ev;
@@ -252,7 +255,7 @@ static void up(struct aw *w)
 	static const struct part_id id = { .boot_id = "b", .node_id = 1, .generation = 1 };
 	struct log_dir_meta meta = { .cluster_id = { { 9 } }, .node_id = 1 };
 
-	*w = (struct aw){ .lim = { .parts = 16, .producers = 64 }, .now_us = 1000000 };
+	*w = (struct aw){ .lim = { .parts = PARTS, .producers = 64 }, .now_us = 1000000 };
 	the = w;
 	w->loop.calls = &calls;
 	w->clock = (struct clock){ mono, wall };
@@ -262,11 +265,11 @@ static void up(struct aw *w)
 	cr_assert_eq(log_dir_meta_write(&w->disk->port, "/d", &meta), OK);
 	testlock_init(&w->lock);
 	w->mem = mem_alloc(part_table_bytes(&w->lim));
-	w->bell_mem = mem_alloc(bell_bytes(16));
-	bell_format(w->bell_mem, bell_bytes(16), 16);
-	w->worker = bell_attach(w->bell_mem, bell_bytes(16), 0, &w->bell);
+	w->bell_mem = mem_alloc(bell_bytes(PARTS));
+	bell_format(w->bell_mem, bell_bytes(PARTS), PARTS);
+	w->worker = bell_attach(w->bell_mem, bell_bytes(PARTS), 0, &w->bell);
 	w->env = (struct role_env){ .conf = conf_open(), .loop = &w->loop, .net = &w->net, .disk = &w->disk->port,
-		.clock = &w->clock, .bells = bell_attach(w->bell_mem, bell_bytes(16), PROC_AGENT, &w->bell),
+		.clock = &w->clock, .bells = bell_attach(w->bell_mem, bell_bytes(PARTS), PROC_AGENT, &w->bell),
 		.workers = 1, .node_id = 1, .log_dir = "/d", .run_dir = "/r", .proc = PROC_AGENT,
 		.table_open = table_open, .image_publish = publish, .log = say, .ready = ready,
 		.reset = reset, .image_map = map };
@@ -324,7 +327,99 @@ static void serving(struct aw *w)
 	cr_assert_eq(replica(w, &old_id), PART_ONLINE);
 }
 
+static void large_topic_part(struct aw *w, int64_t zxid, int partition, int32_t leader_epoch)
+{
+	struct meta_part p = { .leader = 1, .leader_epoch = leader_epoch, .replicas = { { 1 }, 1 },
+			       .isr = { { 1 }, 1 } };
+	char path[32];
+	struct buf b;
+
+	snprintf(path, sizeof path, "/topics/t/%d", partition);
+	buf_init(&b, 4096);
+	meta_put_part(&b, &p);
+	change(w, zxid, path, &b);
+	buf_release(&b);
+}
+
+/* The replicas of a large topic have been opening for so long that the agent leaves them to its tick. */
+static void opening_many(struct aw *w)
+{
+	struct buf b;
+
+	up(w);
+	start(w);
+	begin_snapshot(w, 10);
+	topics_node(w, 10, 1);
+	buf_init(&b, 4096);
+	meta_put_topic(&b, &old_id, PARTS);
+	change(w, 10, "/topics/t", &b);
+	buf_release(&b);
+	for (int i = 0; i < PARTS; i++)
+		large_topic_part(w, 10, i, 3);
+	w->q.ev->on_snapshot_end(w->q.user, 10);
+	settle(w, 11);
+	settle(w, 12);
+	cr_assert_eq(((struct agent *)w->env.role)->pending, PARTS);
+}
+
+/* The storage process opens the replicas from `first` to before `end`, and wakes the agent. No timer is due. */
+static void open_replicas(struct aw *w, int first, int end)
+{
+	for (int i = first; i < end; i++)
+		cr_assert_eq(part_slot_recover(w->env.table, part_slot_find(w->env.table, &old_id, i), false, 1000),
+			     OK);
+	agent_wake(&w->env);
+	(void)w->hook(w->hook_ctx);
+}
+
+static int count_leaders(struct aw *w, int32_t leader_epoch)
+{
+	int n = 0;
+
+	for (uint32_t slot = 0; slot < part_slots_end(w->env.table); slot++)
+		n += part_get_role(w->env.table, slot).leader_epoch == leader_epoch;
+	return n;
+}
+
 /* ---- tests ---- */
+
+Test(agent_parts, many_slow_replicas_get_their_roles_at_each_tick)
+{
+	static struct aw w;
+
+	opening_many(&w);
+	for (int opened = 0; opened < 30; opened += 10) {
+		open_replicas(&w, opened, opened + 10);
+		cr_assert_eq(count_leaders(&w, 3), opened, "a wakeup visits none of them");
+		turn(&w);
+		cr_assert_eq(count_leaders(&w, 3), opened + 10);
+		cr_assert(agent_topic_pending(w.env.role, STR("t")));
+	}
+	cr_assert_eq(((struct agent *)w.env.role)->pending, PARTS - 30);
+}
+
+Test(agent_parts, fewer_slow_replicas_do_not_wait_for_the_tick)
+{
+	static struct aw w;
+
+	opening_many(&w);
+	open_replicas(&w, 0, PARTS - MANY_PENDING);
+	turn(&w);
+	turn(&w);
+	open_replicas(&w, PARTS - MANY_PENDING, PARTS - MANY_PENDING + 1);
+	cr_assert_eq(count_leaders(&w, 3), PARTS - MANY_PENDING + 1);
+}
+
+Test(agent_parts, an_election_among_many_slow_replicas_does_not_wait_for_the_tick)
+{
+	static struct aw w;
+
+	opening_many(&w);
+	open_replicas(&w, 0, 1);
+	large_topic_part(&w, 13, 0, 4);
+	(void)w.hook(w.hook_ctx);
+	cr_assert_eq(count_leaders(&w, 4), 1);
+}
 
 Test(agent_parts, who_could_not_lead_tries_again)
 {
