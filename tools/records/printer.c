@@ -6,6 +6,7 @@
 #include <pcre2.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "base/minmax.h"
 #include "base/strings.h"
 #include "record_format.h"
@@ -20,6 +21,7 @@ struct pattern_filter {
 	enum record_part part;		/* PARTS: a header */
 	struct str header;
 	pcre2_code *pattern;		/* NULL: the header only has to be there */
+	pcre2_match_context *limits;	/* NULL: the library's */
 };
 
 enum verdict { REJECTED, UNSEARCHED, ACCEPTED };
@@ -181,6 +183,29 @@ static struct bytes get_printed_text(void *printer, enum record_part part)
 
 /* ---- options ---- */
 
+/*
+ * A greedy ".*" runs to the end of the record and then backtracks, although a filter only asks whether there is a
+ * match. Lazy repeats find one for the same texts, and stop at the first. That does not hold within atomic groups or
+ * lookarounds, and the option would turn ".*?" greedy, so it is only for patterns without "(" and "?".
+ */
+static bool can_be_lazy(const char *pattern)
+{
+	return !strpbrk(pattern, "(?");
+}
+
+/*
+ * PCRE2 counts each byte of a lazy repeat as a step, but a greedy run only as one. Its default limit would end searches
+ * of long records that take milliseconds. Without groups, the steps cannot grow exponentially.
+ */
+static pcre2_match_context *make_lazy_limits(void)
+{
+	pcre2_match_context *limits = pcre2_match_context_create(NULL);
+
+	must(limits != NULL);
+	(void)pcre2_set_match_limit(limits, UINT32_MAX);
+	return limits;
+}
+
 static bool add_filter(struct printer *p, enum record_part part, const char *text)
 {
 	size_t name_len = part == PARTS ? strcspn(text, "=") : 0;
@@ -190,13 +215,18 @@ static bool add_filter(struct printer *p, enum record_part part, const char *tex
 	PCRE2_SIZE at;
 	int error;
 
-	*filter = (struct pattern_filter){ part, { text, (int32_t)name_len }, NULL };
+	*filter = (struct pattern_filter){ part, { text, (int32_t)name_len }, NULL, NULL };
 	if (part != PARTS)
 		p->uses_text[part] = true;
 	if (!pattern)
 		return true;
-	filter->pattern = pcre2_compile((PCRE2_SPTR)pattern, PCRE2_ZERO_TERMINATED, PCRE2_DOLLAR_ENDONLY, &error, &at,
-					NULL);
+	uint32_t options = PCRE2_DOLLAR_ENDONLY;
+
+	if (can_be_lazy(pattern)) {
+		options |= PCRE2_UNGREEDY;
+		filter->limits = make_lazy_limits();
+	}
+	filter->pattern = pcre2_compile((PCRE2_SPTR)pattern, PCRE2_ZERO_TERMINATED, options, &error, &at, NULL);
 	if (filter->pattern) {
 		/* Where this fails, as without executable memory, the interpreter runs the pattern. */
 		(void)pcre2_jit_compile(filter->pattern, PCRE2_JIT_COMPLETE);
@@ -316,8 +346,10 @@ int printer_open_schemas(struct printer *p, struct kc *k)
 
 void printer_free(struct printer *p)
 {
-	for (int i = 0; i < p->filters_n; i++)
+	for (int i = 0; i < p->filters_n; i++) {
 		pcre2_code_free(p->filters[i].pattern);
+		pcre2_match_context_free(p->filters[i].limits);
+	}
 	for (int i = 0; i < p->expressions_n; i++)
 		filter_free(p->expressions[i]);
 	for (int part = 0; part < PARTS; part++)
@@ -335,11 +367,12 @@ void printer_free(struct printer *p)
 static enum verdict match_bytes(struct printer *p, const struct pattern_filter *filter, struct bytes text)
 {
 	PCRE2_SPTR subject = text.len > 0 ? text.p : (PCRE2_SPTR)"";
-	int found = pcre2_match(filter->pattern, subject, (size_t)text.len, 0, 0, p->match, NULL);
+	int found = pcre2_match(filter->pattern, subject, (size_t)text.len, 0, 0, p->match, filter->limits);
 
 	/* Compiled code has a stack of 32 KiB, which a repeated group can fill in a long record. */
 	if (found == PCRE2_ERROR_JIT_STACKLIMIT)
-		found = pcre2_match(filter->pattern, subject, (size_t)text.len, 0, PCRE2_NO_JIT, p->match, NULL);
+		found = pcre2_match(filter->pattern, subject, (size_t)text.len, 0, PCRE2_NO_JIT, p->match,
+				    filter->limits);
 	if (found >= 0 || found == PCRE2_ERROR_NOMATCH)
 		return found >= 0 ? ACCEPTED : REJECTED;
 	(void)snprintf(p->unsearched_why, sizeof p->unsearched_why, "the regular expression takes too long");
