@@ -122,7 +122,7 @@ static bool on_planned_record(void *ctx, const struct fetched_record *fetched)
 	s->has_records = true;
 	s->has_failed = !s->plan->on_record(s->plan->ctx, fetched);
 	s->left -= s->left > 0;
-	return s->left != 0 && !s->has_failed;
+	return s->left != 0 && !s->has_failed && !ended;
 }
 
 static bool on_record(void *ctx, const struct fetched_record *fetched)
@@ -135,7 +135,7 @@ static bool on_record(void *ctx, const struct fetched_record *fetched)
 			fwrite(text.p, 1, (size_t)text.len, stdout);
 		s->left -= s->left > 0;
 	}
-	return s->left != 0;
+	return s->left != 0 && !ended;
 }
 
 static int out_of_range(struct consumer *s, struct cursor *p)
@@ -443,9 +443,10 @@ static void on_end(int signal)
 	ended = signal;
 }
 
+/* If a signal interrupted a write to a slow reader, the C library would drop its buffer in mid-record. */
 static void catch_signals(void)
 {
-	struct sigaction end = { .sa_handler = on_end };
+	struct sigaction end = { .sa_handler = on_end, .sa_flags = SA_RESTART };
 
 	sigaction(SIGINT, &end, NULL);
 	sigaction(SIGTERM, &end, NULL);
