@@ -10,6 +10,7 @@
 #include "schema/helper/format.h"
 
 #define BATCH_ROW_BYTES_MAX (1 << 20)
+#define KEPT_RESULT_BYTES (512 << 10)	/* were it freed, the heap would shrink and grow again for each batch */
 
 static bool send_response(bool is_done, const void *payload, size_t len)
 {
@@ -71,29 +72,29 @@ static bool confine(const uint8_t *header, const struct conversion *c)
 	return helper_os_confine((uint64_t)SCHEMA_MEMORY_MIB << 20, heap_mib << 20);
 }
 
-static bool serve_request(struct loaded_schema slots[SCHEMA_SLOTS])
+static bool serve_request(struct loaded_schema slots[SCHEMA_SLOTS], struct buf *out)
 {
 	static bool is_confined;
 	uint8_t header[SCHEMA_REQUEST_HEADER_BYTES];
-	struct buf out;
 
 	if (!helper_os_read(STDIN_FILENO, header, sizeof header) || be32_get(header + 2) > SCHEMA_PAYLOAD_BYTES_MAX)
 		return false;
 	uint8_t *payload = mem_alloc(be32_get(header + 2) + 1);
-	struct conversion c = { payload, be32_get(header + 2), .out = &out };
+	struct conversion c = { payload, be32_get(header + 2), .out = out };
 	bool is_open = helper_os_read(STDIN_FILENO, payload, c.in_len);
 
 	if (is_open && !is_confined)
 		is_confined = confine(header, &c);
-	buf_init(&out, SCHEMA_PAYLOAD_BYTES_MAX);
+	buf_reset(out);
 	helper_os_limit_cpu(SCHEMA_CPU_S);
 	if (!is_confined)
 		format_fail(&c, "moldau-schema may not set its limits or its seccomp filter");
 	if (is_open && is_confined && run_request(slots, header, &c))
-		is_open = send_response(true, out.p, out.len);
+		is_open = send_response(true, out->p, out->len);
 	else if (is_open)
 		is_open = send_response(false, c.why, strlen(c.why));
-	buf_release(&out);
+	if (out->cap > KEPT_RESULT_BYTES)
+		buf_release(out);
 	mem_free(payload);
 	return is_open;
 }
@@ -110,6 +111,7 @@ static void *allocate_or_end(size_t bytes)
 int main(int argc, char **argv)
 {
 	static struct loaded_schema slots[SCHEMA_SLOTS];
+	struct buf out;
 
 	(void)argv;
 	if (argc > 1 || isatty(STDIN_FILENO)) {
@@ -118,7 +120,8 @@ int main(int argc, char **argv)
 	}
 	json_set_alloc_funcs(allocate_or_end, free);
 	json_object_seed(0);		/* reads /dev/urandom */
-	while (serve_request(slots))
+	buf_init(&out, SCHEMA_PAYLOAD_BYTES_MAX);
+	while (serve_request(slots, &out))
 		continue;
 	_exit(0);
 }
