@@ -120,7 +120,7 @@ json_t *exact_json_parse(struct str text, size_t flags, json_error_t *error)
 	struct json_nodes nodes = { 0 };
 
 	buf_init(&b.scratch, SIZE_MAX / 4);
-	json_t *value = text.len > 0 && json_scan(text.p, (size_t)text.len, &nodes) ? build(&b, nodes.v) : NULL;
+	json_t *value = text.len > 0 && json_scan(text.p, (size_t)text.len, &nodes, NULL) ? build(&b, nodes.v) : NULL;
 
 	buf_release(&b.scratch);
 	mem_free(nodes.v);

@@ -115,11 +115,11 @@ json_t *format_parse_input(struct conversion *c)
 	return value;
 }
 
-bool format_scan_input(struct conversion *c, struct json_nodes *ret)
+bool format_scan_input(struct conversion *c, struct json_nodes *ret, struct buf *compact)
 {
 	json_error_t error;
 
-	if (json_scan((const char *)c->in, c->in_len, ret))
+	if (json_scan((const char *)c->in, c->in_len, ret, compact))
 		return true;
 	exact_json_explain((struct str){ (const char *)c->in, (int32_t)c->in_len }, 0, &error);
 	return format_fail(c, "it is not JSON: %s", error.text);

@@ -97,7 +97,7 @@ void format_leave(struct conversion *c);
 /* The input as a new value, or NULL. A member that is given twice is refused, since one of its values would be lost. */
 json_t *format_parse_input(struct conversion *c);
 /* json_scan() of the input. */
-bool format_scan_input(struct conversion *c, struct json_nodes *ret);
+bool format_scan_input(struct conversion *c, struct json_nodes *ret, struct buf *compact);
 /* A schema's text as a new value, or NULL. */
 json_t *format_parse_schema(struct conversion *c, const json_t *holder);
 json_t *format_parse_text(struct conversion *c, const char *text, size_t len);

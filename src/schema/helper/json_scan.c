@@ -8,6 +8,8 @@
 struct scanner {
 	const char *at, *end;
 	struct json_nodes *nodes;
+	struct buf *compact;
+	const char *uncopied;		/* where the text begins that is still to be appended to `compact` */
 };
 
 static struct str get_rest(const struct scanner *s)
@@ -22,11 +24,20 @@ static bool advance(struct scanner *s, int32_t len)
 	return len > 0;
 }
 
-/* Skips white space. 0 at the end. */
-static char peek(struct scanner *s)
+static void skip_space(struct scanner *s)
 {
+	if (s->compact)
+		buf_put(s->compact, s->uncopied, (size_t)(s->at - s->uncopied));
 	while (s->at < s->end && json_text_is_space(*s->at))
 		s->at++;
+	s->uncopied = s->at;
+}
+
+/* Skips white space. 0 at the end. */
+static inline char peek(struct scanner *s)
+{
+	if (s->at < s->end && json_text_is_space(*s->at))
+		skip_space(s);
 	return s->at < s->end ? *s->at : '\0';
 }
 
@@ -59,9 +70,12 @@ static bool take_utf8(struct scanner *s)
 	return utf8_decode(s->at, (size_t)(s->end - s->at), &len) != UTF8_INVALID && advance(s, (int32_t)len);
 }
 
+/* Whether it stands for itself in a string, and is ASCII. Four comparisons would take a third of a scan's time. */
 static bool is_plain(char c)
 {
-	return (uint8_t)c >= ' ' && (uint8_t)c < 0x80 && c != '"' && c != '\\';
+	static const bool plain[256] = { [' ' ... '!'] = true, ['#' ... '['] = true, [']' ... 0x7f] = true };
+
+	return plain[(uint8_t)c];
 }
 
 static bool take_string(struct scanner *s, bool is_name)
@@ -142,15 +156,18 @@ static bool take_node(struct scanner *s, int depth, bool is_name)
 
 /* NOLINTEND(misc-no-recursion) */
 
-bool json_scan(const char *text, size_t len, struct json_nodes *ret)
+bool json_scan(const char *text, size_t len, struct json_nodes *ret, struct buf *compact)
 {
 	if (len == 0 || len > INT32_MAX)
 		return false;
-	struct scanner s = { text, text + len, ret };
+	struct scanner s = { text, text + len, ret, compact, text };
 
 	if (ret)
 		ret->n = 0;
-	return take_node(&s, 1, false) && peek(&s) == '\0' && s.at == s.end;
+	if (!take_node(&s, 1, false))
+		return false;
+	skip_space(&s);
+	return s.at == s.end;
 }
 
 struct json_chars json_node_read(const struct json_node *node, struct buf *scratch)

@@ -31,8 +31,11 @@ struct json_chars {
 	size_t len;
 };
 
-/* Replaces the nodes; the first is the whole value. With NULL it only checks. */
-bool json_scan(const char *text, size_t len, struct json_nodes *ret);
+/*
+ * Replaces the nodes; the first is the whole value. Appends the text without the white space between its tokens to
+ * `compact`, or a part of it if it is not JSON. Either may be NULL.
+ */
+bool json_scan(const char *text, size_t len, struct json_nodes *ret, struct buf *compact);
 /* What a string stands for, which may be in `scratch`. Any other value gives its text. */
 struct json_chars json_node_read(const struct json_node *node, struct buf *scratch);
 

@@ -331,10 +331,7 @@ static struct str get_input(const struct conversion *c)
 static bool decode_json(void *documents, struct conversion *c)
 {
 	(void)documents;
-	if (!format_scan_input(c, NULL))
-		return false;
-	json_text_compact(get_input(c), c->out);
-	return true;
+	return format_scan_input(c, NULL, c->out);
 }
 
 static bool encode_json(void *documents, struct conversion *c)

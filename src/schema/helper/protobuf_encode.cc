@@ -678,7 +678,8 @@ bool protobuf_encode_json(protobuf_types *types, const google::protobuf::Descrip
 
 	buf_init(&e.scratch, SIZE_MAX / 4);
 	e.members.reserve(32);
-	bool is_written = format_scan_input(c, &nodes) && write_message(&e, protobuf_get_layout(types, type), nodes.v);
+	bool is_written = format_scan_input(c, &nodes, nullptr) &&
+			  write_message(&e, protobuf_get_layout(types, type), nodes.v);
 
 	buf_release(&e.scratch);
 	mem_free(nodes.v);

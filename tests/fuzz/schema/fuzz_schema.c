@@ -173,7 +173,7 @@ static void compare_with_jansson(struct str text, size_t flags, struct buf *out)
 	json_t *ours = exact_json_parse(text, flags, NULL);
 
 	must(!theirs == !ours || (!theirs && json_error_code(&error) == json_error_numeric_overflow));
-	must(flags != 0 || json_scan(text.p, (size_t)text.len, NULL) == (ours != NULL));
+	must(flags != 0 || json_scan(text.p, (size_t)text.len, NULL, NULL) == (ours != NULL));
 	if (theirs) {
 		buf_reset(out);
 		exact_json_append(ours, out);
@@ -185,6 +185,16 @@ static void compare_with_jansson(struct str text, size_t flags, struct buf *out)
 	json_decref(theirs);
 	json_decref(ours);
 	exact_json_release(mark);
+}
+
+static void compare_compactions(struct str text, struct buf *scanned, struct buf *unchecked)
+{
+	buf_reset(scanned);
+	buf_reset(unchecked);
+	if (!json_scan(text.p, (size_t)text.len, NULL, scanned))
+		return;
+	json_text_compact(text, unchecked);
+	must(scanned->len == unchecked->len && memcmp(scanned->p, unchecked->p, scanned->len) == 0);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
@@ -213,6 +223,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	scan_text((struct str){ (const char *)p, (int32_t)n }, out);
 	compare_with_jansson((struct str){ (const char *)p, (int32_t)n }, 0, out);
 	compare_with_jansson((struct str){ (const char *)p, (int32_t)n }, JSON_REJECT_DUPLICATES, out);
+	compare_compactions((struct str){ (const char *)p, (int32_t)n }, &out[0], &out[1]);
 	for (int i = 0; i < 4; i++)
 		buf_release(&out[i]);
 	return 0;

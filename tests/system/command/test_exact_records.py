@@ -6,6 +6,7 @@ import json
 import os
 import pty
 import random
+import re
 import struct
 import subprocess
 import uuid
@@ -209,6 +210,24 @@ def test_a_repeated_group_matches_a_long_record(cluster):
     assert dump(cluster, topic, "--match-value", "^(a|b)*!", "-f", "%o").stdout == "0"
 
 
+def test_several_repeats_search_a_long_record_to_its_end(cluster):
+    topic = new_topic(cluster, [b"d" + (b"abc" + b"." * 400) * 50])
+    r = dump(cluster, topic, "--match-value", "^.*a.*b.*c.*d")
+    assert (r.returncode, r.stdout, r.stderr) == (0, "", "")
+
+
+def test_repeats_match_the_same_records_as_in_python(cluster):
+    rng = random.Random(1)
+    values = ["".join(rng.choices("aab1-\n", k=rng.randrange(1, 9))) for _ in range(300)]
+    topic = new_topic(cluster, [value.encode() for value in values])
+    plain = ["a[ab]+.*1", r"^\w{2,4}-", r"a+b*\b.+|^1+-", "^a.*?b"]
+    # Python before 3.11 has no atomic groups. In each of these, a lazy repeat would match other records.
+    atomic = {"a++[ab]": "a+(?!a)[ab]", "^(?>a+)b": "^a+b", "^(a+){1}+b": "^a+b", r"^(?=(a+))\1b": "^a+b"}
+    for pattern, same in ({pattern: pattern for pattern in plain} | atomic).items():
+        offsets = [str(offset) for offset, value in enumerate(values) if re.search(same, value)]
+        assert offsets and dump(cluster, topic, "--match-value", pattern, "-f", "%o ").stdout.split() == offsets
+
+
 # ---- output ----
 
 
@@ -282,6 +301,18 @@ def test_records_that_are_decoded_together_stay_apart(cluster, registry, batch, 
     assert [(r.get("key_decoded"), r.get("value_decoded"), value_of(r)) for r in records] == [
         (key[1], value[1], value[0]) for key, value in pairs
     ]
+
+
+def test_json_loses_only_the_space_between_its_tokens(cluster, registry):
+    strings = [b'"a%cb"' % byte for byte in range(0x20, 0x80) if byte not in b'"\\']
+    spaced = {b" 1.0E2\n": b"1.0E2", b'\t{ "a \\" " :\r\n[ 1 , { } , "\\\\" ]} ': rb'{"a \" ":[1,{},"\\"]}'}
+    wrong = [b"[1 2]", b"1 1", b"[ tr ue ]", b" ", b'[ "a" , "b'] + [b'"a%cb"' % byte for byte in b'\0\x1f"\x80\xff']
+    schema = registry.add("any", "{}", "JSON")
+    topic = new_topic(cluster, [framed(schema, value) for value in [*wrong, *strings, *spaced]])
+    r = dump(cluster, topic)
+    in_hex = [framed(schema, value).hex().encode() for value in wrong]
+    assert r.stdout.encode().split(b"\n")[:-1] == [*in_hex, *strings, *spaced.values()]
+    assert r.returncode == 1 and r.stderr.count("it is not JSON") == len(wrong)
 
 
 # ---- frames, imports and registries ----
