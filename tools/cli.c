@@ -11,6 +11,7 @@
 
 #include "base/iso_time.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "base/str.h"
 #include "base/strings.h"
 #include "suggest.h"
@@ -303,94 +304,96 @@ bool cli_confirm(const char *question)
 	return fgets(line, sizeof line, stdin) && (line[0] == 'y' || line[0] == 'Y');
 }
 
+struct cli_column {
+	size_t width;
+	bool is_always_right;
+	bool has_words;
+	bool is_known;			/* "-" may be a missing number or a missing word */
+};
+
 struct cli_table {
-	int columns, cells, cap;
-	char **text;
-	uint32_t right, always_right;	/* a bit a column */
+	int columns, cells;
+	struct buf text;		/* the cells, each with a final 0 */
+	struct cli_column column[];
 };
 
 struct cli_table *cli_table_new(int columns, const char *const *heads)
 {
-	struct cli_table *t = mem_alloc(sizeof *t);
+	struct cli_table *t = mem_alloc(sizeof *t + (size_t)columns * sizeof *t->column);
 
 	t->columns = columns;
+	buf_init(&t->text, SIZE_MAX / 4);
 	for (int i = 0; i < columns; i++) {
 		size_t marks = strspn(heads[i], ">");
 
-		t->right |= (uint32_t)(marks > 0) << i;
-		t->always_right |= (uint32_t)(marks > 1) << i;
+		t->column[i] = (struct cli_column){ .is_always_right = marks > 1, .is_known = marks > 0 };
 		cli_table_cell(t, "%s", heads[i] + marks);
 	}
 	return t;
 }
 
+static bool is_number(const char *s)
+{
+	return *s != 0 && s[strspn(s, "-0123456789")] == 0;
+}
+
 void cli_table_cell(struct cli_table *t, const char *fmt, ...)
 {
+	struct cli_column *column = &t->column[t->cells % t->columns];
 	char text[1024];
 	va_list ap;
 
 	va_start(ap, fmt);
 	int n = vsnprintf(text, sizeof text, fmt, ap);
 	va_end(ap);
-	if (t->cells == t->cap) {
-		t->cap = t->cap ? t->cap * 2 : 64;
-		t->text = mem_resize(t->text, sizeof *t->text * (size_t)t->cap);
+	char *cell = printable_copy(n < 0 ? "" : text);
+	size_t len = strlen(cell);
+
+	column->width = max(column->width, len);
+	if (t->cells >= t->columns) {
+		column->has_words = column->has_words || !is_number(cell);
+		column->is_known = column->is_known || strcmp(cell, "-") != 0;
 	}
-	t->text[t->cells++] = printable_copy(n < 0 ? "" : text);
+	t->cells++;
+	buf_put(&t->text, cell, len + 1);
+	mem_free(cell);
 }
 
-static bool is_number(const char *s)
+static void append_cell(struct buf *line, const struct cli_column *column, struct str cell, bool is_last)
 {
-	return *s != 0 && strspn(s, "-0123456789") == strlen(s);
-}
+	bool is_right = column->is_always_right || (column->is_known && !column->has_words);
+	size_t len = (size_t)cell.len, width = is_last && !is_right ? len : column->width;
+	const struct str end = is_last ? STR("\n") : STR("  ");
+	uint8_t *room = buf_room(line, width + (size_t)end.len);
 
-struct column_layout {
-	int width;
-	bool is_right;
-};
-
-static struct column_layout measure_column(const struct cli_table *t, int column)
-{
-	/* "-" may be a missing number or a missing word. */
-	bool number = true, known = t->right >> column & 1;
-	int width = 0;
-
-	for (int k = column; k < t->cells; k += t->columns) {
-		int w = (int)strlen(t->text[k]);
-
-		width = w > width ? w : width;
-		if (k >= t->columns && !is_number(t->text[k]))
-			number = false;
-		known |= k >= t->columns && strcmp(t->text[k], "-") != 0;
-	}
-	return (struct column_layout){ width, (number && known) || (t->always_right >> column & 1) };
+	memset(room, ' ', width);
+	memcpy(room + (is_right ? width - len : 0), cell.p, len);
+	memcpy(room + width, end.p, (size_t)end.len);
 }
 
 void cli_table_print(struct cli_table *t, FILE *to)
 {
-	struct column_layout *layouts = mem_alloc((size_t)t->columns * sizeof *layouts);
+	const char *next = (const char *)t->text.p;
+	struct buf line;
 
-	for (int column = 0; column < t->columns; column++)
-		layouts[column] = measure_column(t, column);
-	for (int i = 0; i < t->cells; i++) {
-		struct column_layout layout = layouts[i % t->columns];
-		bool last = i % t->columns == t->columns - 1;
+	buf_init(&line, SIZE_MAX / 4);
+	for (int first = 0; first < t->cells; first += t->columns) {
+		buf_reset(&line);
+		for (int i = 0; i < min(t->columns, t->cells - first); i++) {
+			const struct str cell = str_of(next);
 
-		if (layout.is_right)
-			fprintf(to, "%*s", layout.width, t->text[i]);
-		else
-			fprintf(to, "%-*s", last ? 0 : layout.width, t->text[i]);
-		fputs(last ? "\n" : "  ", to);
+			append_cell(&line, &t->column[i], cell, i == t->columns - 1);
+			next += cell.len + 1;
+		}
+		fwrite(line.p, 1, line.len, to);
 	}
-	mem_free(layouts);
+	buf_release(&line);
 	cli_table_free(t);
 }
 
 void cli_table_free(struct cli_table *t)
 {
-	for (int i = 0; i < t->cells; i++)
-		mem_free(t->text[i]);
-	mem_free(t->text);
+	buf_release(&t->text);
 	mem_free(t);
 }
 
