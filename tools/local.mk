@@ -18,6 +18,7 @@ moldau_SOURCES += %D%/impact/checks.c %D%/impact/checks.h %D%/impact/consent.c %
 moldau_SOURCES += %D%/control/clusters_attach.c %D%/control/console.c %D%/control/console_server.c \
 	%D%/control/console_server.h
 moldau_SOURCES += %D%/debug/bundle.c
+moldau_SOURCES += %D%/records/compression.c %D%/records/compression.h
 KAFKA_VARIABLES = %D%/container/variables/jaas_file.c %D%/container/variables/jaas_file.h \
 	%D%/container/variables/listeners.c %D%/container/variables/membership.c %D%/container/variables/membership.h \
 	%D%/container/variables/sasl.c %D%/container/variables/tls.c %D%/container/variables/topics.c \

@@ -1,19 +1,21 @@
 /* sender.c - see sender.h. */
 #include "sender.h"
 
+#include <malloc.h>
 #include <string.h>
 
 #include "base/vector.h"
+#include "compression.h"
+#include "os/cpu_os.h"
 #include "tools/kclient_async.h"
 #include "tools/route.h"
-#include "wire/codec.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_error.h"
 
 #define ID_TRIES 50			/* 5 s */
 #define PRODUCE_VERSION 9
 #define QUEUE_BATCHES 5			/* of so many, a broker recognizes a repetition */
-#define ROUND_BYTES (16 << 20)
+#define ROUND_BYTES (16 << 20)		/* before compression */
 #define REQUEST_BYTES (1 << 20)		/* a request takes no further batch beyond this */
 
 struct queued_batch {
@@ -235,9 +237,31 @@ static int finish_round(struct sender *s, int status)
 	return status;
 }
 
+static void poll_round(void *sender)
+{
+	sender_poll(sender);
+}
+
+static int compress_waiting(struct sender *s)
+{
+	const struct compression compression = { s->codec, s->cpus, poll_round, s };
+	struct bytes **batches = NULL;
+	uint32_t n = 0, capacity = 0;
+
+	if (s->codec == BATCH_PLAIN)
+		return CLI_OK;
+	for (struct send_queue *queue = s->queues; queue < s->queues + s->parts; queue++)
+		for (int32_t i = 0; i < queue->waiting.n; i++)
+			vector_push(batches, n, capacity, &queue->waiting.v[i].data);
+	int err = compression_run(&compression, batches, n);
+
+	mem_free(batches);
+	return err == OK ? CLI_OK : kc_fail(s->k, "cannot compress a batch", err);
+}
+
 static int start_next_round(struct sender *s)
 {
-	int status = finish_round(s, CLI_OK);
+	int status = finish_round(s, compress_waiting(s));
 
 	if (status == CLI_OK && s->queued_bytes > 0)
 		start_round(s);
@@ -262,13 +286,12 @@ int sender_add(struct sender *s, int32_t part, struct batch_builder *builder, st
 	const uint8_t *data;
 	size_t len;
 
-	stamp.codec = s->codec;
 	if (s->id >= 0) {
 		stamp.producer_id = s->id;
 		stamp.producer_epoch = s->epoch;
 		stamp.base_sequence = queue->sequence;
 	}
-	int err = batch_builder_finish(builder, &stamp, codec_port(s->port), &data, &len);
+	int err = batch_builder_finish(builder, &stamp, NULL, &data, &len);
 
 	if (err != OK)
 		return kc_fail(s->k, "cannot build a batch", err);
@@ -309,7 +332,9 @@ static int introduce(struct sender *s)
 
 int sender_open(struct sender *s, int32_t parts)
 {
-	s->port = codec_new(&CODEC_LIMITS);
+	/* Otherwise the heap shrinks and grows again in each round, which costs zstd a fifth more. */
+	(void)mallopt(M_TRIM_THRESHOLD, ROUND_BYTES);
+	s->cpus = s->codec == BATCH_PLAIN ? 1 : cpu_available();
 	s->id = -1;
 	s->refreshed = time(NULL);
 	s->parts = parts;
@@ -323,5 +348,4 @@ void sender_close(struct sender *s)
 	for (int32_t part = 0; part < s->parts; part++)
 		(void)empty_list(s, part, &s->queues[part].waiting, CLI_FAILED);
 	mem_free(s->queues);
-	codec_free(s->port);
 }

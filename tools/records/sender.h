@@ -4,7 +4,8 @@
  * One request for each batch would wait for one sync each. So batches are queued, and go out in a round: each leader
  * gets the batches of all its partitions in one request, and several such requests at once. A round repeats nothing.
  * What it has not delivered is then sent batch by batch, in order and with retries. The next round is queued while
- * the brokers work on this one, but does not start before this one is delivered whole.
+ * the brokers work on this one, but does not start before this one is delivered whole. A round's batches
+ * are compressed together, just before it starts.
  */
 #ifndef TOOLS_RECORDS_SENDER_H
 #define TOOLS_RECORDS_SENDER_H
@@ -29,7 +30,7 @@ struct sender {
 	uint64_t sent, batches;		/* records and batches that were acknowledged */
 
 	/* private */
-	struct codec *port;
+	unsigned cpus;			/* that compress */
 	int64_t id;			/* with acks=all: the broker drops what it has already; -1: it does not */
 	int16_t epoch;
 	time_t refreshed;		/* when the leaders were looked up */

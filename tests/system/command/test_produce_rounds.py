@@ -1,6 +1,9 @@
 """`moldau produce` with many batches in flight, and with many records in one call of moldau-schema."""
 import json
+import random
 import subprocess
+
+import pytest
 
 from harness import logins
 from harness.cluster import BUILD
@@ -52,6 +55,20 @@ def test_the_round_that_was_queued_behind_a_refused_batch_is_not_sent(replicated
     assert result.returncode == 1 and "line 13 was refused" in result.stderr, result.stderr
     assert "sent 12 records" in result.stderr, result.stderr
     assert [record["value"] for record in read(cluster, "t")] == [str(n) for n in range(12)]
+
+
+@pytest.mark.parametrize("codec", ["gzip", "snappy", "lz4", "zstd"])
+def test_batches_that_are_compressed_together_keep_their_places(replicated, codec):
+    cluster, count = replicated(brokers=1), 20_000
+    cluster.create_topic("t", 3)
+    # The last record fills a batch to its limit, and compression makes it larger.
+    values = [b"%0100d" % n for n in range(count)] + [random.Random(1).randbytes((900 << 10) - 72)]
+    lines = "".join(json.dumps({"partition": n % 3, "value_hex": value.hex()}) + "\n" for n, value in enumerate(values))
+    cluster.moldau("produce", "t", "--input", "json", "--compression", codec, "--batch", "500", stdin=lines)
+    for partition in range(3):
+        result = cluster.moldau("consume", "t", "-p", str(partition), "-o", "beginning", "-e", "--raw",
+                                "-f", "%a{compression} %v{hex}\n")
+        assert result.stdout.splitlines() == [f"{codec} {value.hex()}" for value in values[partition::3]]
 
 
 def test_lines_that_are_encoded_together_stay_in_step_up_to_a_wrong_one(replicated, tmp_path):
