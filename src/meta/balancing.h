@@ -8,7 +8,7 @@
  *
  *   /config/brokers/rebalancing  [1, ["cluster", its name, "excluded", patterns of topics with commas between]]
  *
- * This node says that rebalancing is on. It is ephemeral: without a control plane, nobody could turn rebalancing off.
+ * This node says that rebalancing is on. It stays while the control plane is down, which would undo a move later.
  */
 #ifndef META_BALANCING_H
 #define META_BALANCING_H

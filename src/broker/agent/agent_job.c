@@ -256,7 +256,9 @@ static int16_t check_move(struct control *x, struct str topic, struct str *ret_m
 	const char *refusal = impact_check_placement(&arena, rebalancing, topic);
 
 	if (refusal)
-		*ret_message = control_text(x, "", str_of(refusal), "");
+		*ret_message = control_text(x, "", str_of(refusal),
+					    ". If the control plane is down and the move is urgent, add a replica, and "
+					    "then remove one.");
 	arena_release(&arena);
 	return refusal ? KAFKA_POLICY_VIOLATION : KAFKA_NONE;
 }

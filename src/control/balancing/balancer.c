@@ -192,7 +192,6 @@ static void write_announcement(struct cluster *cluster, bool exists, const char 
 
 		meta_put_conf(&value, kv, 2);
 		op.kind = exists ? Q_SET : Q_CREATE;
-		op.flags = exists ? 0 : Q_EPHEMERAL;
 		op.value = bytes_of_buf(&value);
 	}
 	q_multi(monitor_quorum_client(cluster), &op, 1, ignore_result, NULL);

@@ -196,9 +196,28 @@ def test_brokers_refuse_a_move_that_rebalancing_would_undo():
         cluster.create_topic("uneven", 4, replica_assignment=[[1]] * 4)
         assert plane.clusters("set-rebalancing", "demo", "on").returncode == 0
         assert leaders(AdminClient({"bootstrap.servers": bootstrap}), "uneven") != {1: 4}
+
+        # The refusal outlives the control plane's session, and leaves two ways out.
+        cluster.create_topic("urgent", 1, replica_assignment=[[1]])
+        addresses = cluster.info()["ZookeeperConnectString"].replace(":2181", ":9093")
+        identity, ca = f"{cluster.dir}/tls/quorum-1.pem", f"{cluster.dir}/tls/quorum-1.ca.pem"
+
+        def on_node(verb):
+            return plane.run(f"{BUILD}/moldau", "quorum", verb, "/config/brokers/rebalancing", "--output", "json",
+                             "--quorum", addresses, "--tls-certificate", identity, "--tls-key", identity,
+                             "--tls-ca", ca)
+
+        wait_for("the announcement", lambda: on_node("get").returncode == 0)
+        assert "owner" not in on_node("get").stdout
         plane.stop()
-        wait_for("a move without a control plane",
-                 lambda: move("orders", "1,2").returncode == move("orders", "2,1").returncode == 0, 60)
+        refused = move("urgent", "2")
+        assert refused.returncode == 1 and "add a replica, and then remove one" in refused.stderr, refused
+        assert move("urgent", "1,2", "--replication-factor", "2").returncode == 0
+        assert move("urgent", "2", "--replication-factor", "1").returncode == 0
+        assert on_node("delete").returncode == 0
+        wait_for("a move in a cluster that is no longer managed", lambda: move("urgent", "1").returncode == 0)
+        plane.start()
+        wait_for("the announcement returns", lambda: on_node("get").returncode == 0)
 
 
 @isolated
