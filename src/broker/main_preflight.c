@@ -50,12 +50,14 @@ bool host_is_superseded(const struct host *h, const struct uuid *accepted, char 
 {
 	char path[PATH_MAX], record[PATH_MAX], id[UUID_TEXT + 1];
 
-	uuid_text(accepted, id);
 	if (!identity_find(IDENTITY_BROKER, configured_log_dir(h, path), record))
 		return false;
 	struct text file = text_open(ret_file, cap);
 
 	text_add(&file, record);
+	if (!accepted)
+		return true;
+	uuid_text(accepted, id);
 
 	/* With a mistake in log.dirs, the accepted directory was on this machine too. */
 	return !identity_was_used_here(IDENTITY_BROKER, id);

@@ -62,11 +62,9 @@ struct agent_strays {			/* agent_strays.c */
 struct agent_restore {			/* agent_restore.c */
 	struct position position;
 	uint32_t connections;		/* to the quorum, by this process */
-	bool has_stored_position;	/* from before this process */
 	bool table_used;		/* its roles come from some metadata */
 	bool unchecked;			/* the mirror has changes from a connection that is not checked yet */
 	bool lost;			/* the quorum lacks the position */
-	bool was_lost;			/* at some time since this broker last registered */
 	int64_t eras_zxid;		/* of the eras that it was checked with */
 	bool in_flight, is_last_step;	/* a batch */
 	int64_t zxid;			/* of the last batch */
@@ -107,6 +105,7 @@ struct agent {
 	bool table_open;
 	struct meta_storage storage;	/* of the log directory and the table */
 	uint32_t table_marks[LOG_TABLE_MARKS];	/* of its meta.properties */
+	bool has_unused_table;		/* this process has made it, and has not seen it accepted */
 	int16_t directory_level;	/* struct log_dir_meta */
 	uint64_t level_retry_us;	/* it could not be written */
 	uint64_t level_explanation_us;	/* when the wait for META_LEVEL_FLOOR is logged next; 0: there is none */
@@ -196,7 +195,7 @@ struct health_watch *agent_watch_health(struct agent *a);
 /* ---- agent_parts.c ---- */
 
 enum agent_trust {			/* how far the mirror speaks of what this broker has now */
-	AGENT_OTHER_DIRECTORY,		/* not at all: no replica is opened */
+	AGENT_OTHER_DIRECTORY,		/* or another copy of it; not at all: no replica is opened */
 	AGENT_OTHER_TABLE,		/* records may be missing: replicated partitions get no role */
 	AGENT_TRUSTED,
 };
@@ -321,6 +320,8 @@ void agent_peer_adopt(struct agent *a, int fd);
 void agent_register(struct agent *a);
 /* At the start: reads which tables have used this directory. */
 void agent_load_table_marks(struct agent *a);
+/* The log directory has the accepted id, but has never had the accepted table: one is a copy of the other. */
+bool agent_is_other_copy(const struct agent *a, const struct meta_storage *accepted);
 /* The partition waits for a log directory, or for a later state of one, and this is not it. */
 bool agent_lacks_last_copy(const struct agent *a, const struct meta_part *p);
 /* level: that of its meta.properties. False: a newer release wrote the directory, and the agent has failed. */

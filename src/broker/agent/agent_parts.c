@@ -173,6 +173,8 @@ enum agent_trust agent_trust(const struct agent *a)
 		return AGENT_TRUSTED;
 	if (!uuid_eq(&self->state.storage.directory, &a->storage.directory))
 		return AGENT_OTHER_DIRECTORY;
+	if (agent_is_other_copy(a, &self->state.storage))
+		return AGENT_OTHER_DIRECTORY;
 	return uuid_eq(&self->state.storage.table, &a->storage.table) ? AGENT_TRUSTED : AGENT_OTHER_TABLE;
 }
 

@@ -19,6 +19,7 @@
 
 #define RIVAL_WAIT_US 18000000		/* the other session may have a longer timeout than our default */
 #define ASKED_US 3000000		/* as for a session (agent.c) */
+#define GENERATION_OF_COPY 0		/* below that of every table, so the controller takes it for an old copy */
 
 static struct str self_path(struct agent *a, const char *before, const char *after, int worker, char *room, size_t n)
 {
@@ -167,6 +168,25 @@ void agent_use_identity_files(struct role_env *env, machine_is_superseded *is_su
 }
 
 /*
+ * Each start makes a table. If those of refused starts counted, the directory would soon be too many generations
+ * ahead to compare its tables with the accepted one, and would forget the table by which its last copies are known.
+ */
+static void forget_unused_table(struct agent *a)
+{
+	struct log_dir_meta meta;
+
+	if (!a->has_unused_table || log_dir_meta_read(a->env->disk, a->env->log_dir, &meta) != OK)
+		return;
+	meta.table_generation--;
+	memmove(meta.table_marks, meta.table_marks + 1, sizeof meta.table_marks - sizeof *meta.table_marks);
+	meta.table_marks[LOG_TABLE_MARKS - 1] = 0;
+	int err = log_dir_meta_write(a->env->disk, a->env->log_dir, &meta);
+
+	if (err != OK)
+		agent_log(a, LOG_WARN, "cannot write meta.properties", err_text(err), "Check the disk of log.dirs.");
+}
+
+/*
  * A machine that was replaced may boot again, or get its network back. It has the id, the address and the key of its
  * replacement, and would register as soon as that one restarts. It would then lead partitions at an address that takes
  * clients to the other machine, and keep that one out.
@@ -174,32 +194,50 @@ void agent_use_identity_files(struct role_env *env, machine_is_superseded *is_su
  * The directory alone does not tell, since an earlier volume may return on purpose, with the last copy of a partition.
  * But whoever attaches it uses a new machine, or deletes the identity file.
  */
-static bool may_be_replaced_machine(struct agent *a)
+static bool stays_out_as_replaced(struct agent *a)
 {
+	const struct uuid *accepted = &meta_broker(a->m, a->env->node_id)->state.storage.directory;
+	bool is_copy = uuid_eq(accepted, &a->storage.directory);
 	char file[LOG_PATH_MAX], hint[LOG_PATH_MAX + 200];
 
-	/* A restored quorum may have a directory that this one has replaced. */
-	if (!a->is_superseded || a->restore.was_lost)
-		return false;
-
-	/* The metadata from before this session may end with the old machine's fencing. */
-	if (!a->told || a->anew || a->loading)
-		return true;
-	if (agent_trust(a) != AGENT_OTHER_DIRECTORY)
-		return false;
-	const struct meta_broker *self = meta_broker(a->m, a->env->node_id);
-
-	if (!a->is_superseded(a->env, &self->state.storage.directory, file, sizeof file))
+	if (!a->is_superseded || !a->is_superseded(a->env, is_copy ? NULL : accepted, file, sizeof file))
 		return false;
 
 	/* A quorum node that lags behind may still have an earlier directory. */
 	if (a->m->zxid < a->restore.position.zxid)
 		return true;
+	forget_unused_table(a);
 	snprintf(hint, sizeof hint,
-		 "Switch this machine off. To use it again instead of its replacement, switch that one off, delete %s, "
-		 "and start this broker.", file);
-	agent_fail(a, SUPER_UNFIT, "another machine has replaced this broker", a->env->log_dir, hint);
+		 "If this machine was replaced, switch it off. To use this log directory again, stop the broker that "
+		 "has the other one, delete %s, and start this broker.", file);
+	agent_fail(a, SUPER_UNFIT, is_copy ? "another copy of the log directory has replaced this one" :
+					     "another machine has replaced this broker", a->env->log_dir, hint);
 	return true;
+}
+
+/*
+ * With the table from before the replacement, this broker would go on taking records for its sole replicas. And if the
+ * cluster accepted that table again, a copy of the directory would remember it, and pass for a restart of this broker.
+ */
+static bool discards_replaced_table(struct agent *a)
+{
+	if (a->has_unused_table)
+		return false;
+	a->failed = true;
+	a->env->reset(a->env, "the cluster has accepted another log directory, or another copy of this one");
+	return true;
+}
+
+static bool may_register(struct agent *a)
+{
+	/* The position may turn out to be lost, and the metadata from before this session may lack a replacement. */
+	if (!a->told || a->anew || a->loading)
+		return false;
+
+	/* A restored quorum may have a directory that this one has replaced. */
+	if (a->restore.lost || agent_trust(a) != AGENT_OTHER_DIRECTORY)
+		return true;
+	return !stays_out_as_replaced(a) && !discards_replaced_table(a);
 }
 
 /* Until it has, clients find no broker: somebody has to be told. */
@@ -223,30 +261,40 @@ void agent_load_table_marks(struct agent *a)
 
 	if (log_dir_meta_read(a->env->disk, a->env->log_dir, &meta) == OK)
 		memcpy(a->table_marks, meta.table_marks, sizeof a->table_marks);
+
+	/* A table that was there already is opened before the session, and a new one only after the quorum responds. */
+	a->has_unused_table = a->q != NULL;
 }
 
-/* An old copy of the directory reaches the accepted generation by being started again, but with other tables. */
-static bool lacks_accepted_table(const struct agent *a)
+/* By search, because `moldau log repair` raises the generation without a mark. */
+static bool remembers_table(const struct agent *a, const struct uuid *table)
 {
-	const struct meta_broker *self = meta_broker(a->m, a->env->node_id);
-	const struct meta_storage *accepted = self ? &self->state.storage : NULL;
+	for (int i = 0; i < LOG_TABLE_MARKS && a->table_marks[i] != 0; i++)
+		if (a->table_marks[i] == be32_get(table->b))
+			return true;
+	return false;
+}
 
-	if (!accepted || !uuid_eq(&accepted->directory, &a->storage.directory) ||
-	    uuid_eq(&accepted->table, &a->storage.table) || be32_get(accepted->table.b) == 0)
+bool agent_is_other_copy(const struct agent *a, const struct meta_storage *accepted)
+{
+	if (!uuid_eq(&accepted->directory, &a->storage.directory) || uuid_eq(&accepted->table, &a->storage.table))
 		return false;
-	uint64_t age = (uint64_t)a->storage.generation - (uint64_t)accepted->generation;
+	if (be32_get(accepted->table.b) == 0 || remembers_table(a, &accepted->table))
+		return false;
+	if (accepted->generation == GENERATION_OF_COPY || accepted->generation > a->storage.generation)
+		return true;
 
-	return age < LOG_TABLE_MARKS && a->table_marks[age] != 0 && a->table_marks[age] != be32_get(accepted->table.b);
+	/* An old copy reaches the accepted generation by being started again. But a mark may also be forgotten. */
+	int64_t age = a->storage.generation - accepted->generation;
+
+	return age < LOG_TABLE_MARKS && a->table_marks[age] != 0;
 }
 
 bool agent_lacks_last_copy(const struct agent *a, const struct meta_part *p)
 {
 	if (uuid_is_zero(&p->lost_directory) || uuid_eq(&p->lost_directory, &a->storage.directory))
 		return false;
-	for (int i = 0; i < LOG_TABLE_MARKS && a->table_marks[i] != 0; i++)
-		if (a->table_marks[i] == be32_get(p->lost_directory.b))
-			return false;
-	return true;
+	return !remembers_table(a, &p->lost_directory);
 }
 
 static enum meta_spare_setting read_spare_setting(const struct conf *c)
@@ -258,6 +306,7 @@ static enum meta_spare_setting read_spare_setting(const struct conf *c)
 
 static void put_incarnation(const struct agent *a, struct buf *b)
 {
+	const struct meta_broker *self = meta_broker(a->m, a->env->node_id);
 	const struct conf *c = a->env->conf;
 	struct meta_incarnation v = {
 		.storage = a->storage,
@@ -273,8 +322,8 @@ static void put_incarnation(const struct agent *a, struct buf *b)
 		.spare = read_spare_setting(c),
 	};
 
-	if (lacks_accepted_table(a)) {	/* the controller then takes it for the old copy that it is */
-		v.storage.generation = 0;
+	if (self && agent_is_other_copy(a, &self->state.storage)) {
+		v.storage.generation = GENERATION_OF_COPY;
 		v.storage.clean = false;
 	}
 	buf_init(b, 4096);
@@ -405,10 +454,8 @@ static void on_registered(void *ctx, int err, int64_t zxid, const struct q_op_re
 	a->registering = false;
 	a->registered = err == OK;
 	a->asked_err = err;
-	if (!a->registered)
-		return;
-	a->restore.was_lost = false;
-	register_workers(a);
+	if (a->registered)
+		register_workers(a);
 }
 
 void agent_register(struct agent *a)
@@ -418,14 +465,13 @@ void agent_register(struct agent *a)
 	if (a->registered) {
 		a->asked_us = 0;
 		a->asked_told = false;
+		a->has_unused_table &= agent_trust(a) != AGENT_TRUSTED;
 		register_workers(a);
 		return;
 	}
 	if (agent_is_outvoted(a))
 		return;
-	bool is_position_checked = a->told || !a->restore.has_stored_position;	/* it may turn out to be lost */
-
-	if (!a->registering && is_position_checked && !may_be_replaced_machine(a))
+	if (!a->registering && may_register(a))
 		register_broker(a);
 	if (a->rival == 0)		/* of that one it is told */
 		watch_registration(a);

@@ -39,7 +39,6 @@ void agent_load_position(struct agent *a)
 	if (!read_position(a, a->env->run_dir, POSITION_IN_RUN_DIR) &&
 	    !read_position(a, a->env->log_dir, POSITION_IN_LOG_DIR))
 		a->restore.position = (struct position){ .directory = a->storage.directory };
-	a->restore.has_stored_position = a->restore.position.zxid != 0;
 }
 
 /* As it is stored in positions that were written below feature level 5. */
@@ -98,7 +97,6 @@ bool agent_check_position(struct agent *a, const struct q_node *eras_node, int64
 	mem_free(eras.v);
 	if (!r->lost)
 		return true;
-	r->was_lost = true;
 	atomic_store(bell_word(a->env->bells, BELL_LOST_EPOCH), (uint64_t)r->position.leader_epoch + 1);
 	if (r->table_used || r->connections > 1) {	/* roles and cache may be those of the lost metadata */
 		a->failed = true;
@@ -362,7 +360,14 @@ bool agent_follow_restore(struct agent *a, bool is_current)
 	}
 	if (!is_current || r->unchecked || a->m->zxid < r->eras_zxid)
 		return false;
-	if (!refuses_new_quorum(a) && !agent_is_outvoted(a))
+	if (refuses_new_quorum(a) || agent_is_outvoted(a))
+		return false;
+
+	/*
+	 * The restored quorum may have the directory that this one has replaced. Only the lost position shows which is
+	 * the later one, so it must not be given up before this directory is accepted.
+	 */
+	if (!r->lost || agent_trust(a) != AGENT_OTHER_DIRECTORY)
 		take_step(a);
 	return false;
 }

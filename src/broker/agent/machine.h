@@ -6,7 +6,7 @@
 
 /*
  * True: the broker has served on this machine with its present log directory, and never with the accepted one.
- * ret_file is then the identity file that says so.
+ * ret_file is then the identity file that says so. accepted is NULL for a copy of the present one, which has its id.
  */
 typedef bool machine_is_superseded(struct role_env *env, const struct uuid *accepted, char *ret_file, size_t cap);
 

@@ -77,6 +77,15 @@ static void state(enum q_state s)
 	q.ev->on_state(q.user, s);
 }
 
+static void answer_reads(void)
+{
+	if (q.read) {
+		q.read_eras(q.read_ctx, E_NOENT, 0, NULL, 0);
+		q.read(q.read_ctx, E_NOENT, 0, NULL, 0);
+	}
+	q.read = NULL;
+}
+
 /* All batches until now are taken; what comes next through the feed is what they changed. */
 static void take_batches(void)
 {
@@ -85,11 +94,7 @@ static void take_batches(void)
 	q.n = 0;
 	for (int i = 0; i < n; i++)
 		q.done[i](q.ctx[i], OK, q.zxid + 1, NULL, 0);
-	if (q.read) {
-		q.read_eras(q.read_ctx, E_NOENT, 0, NULL, 0);
-		q.read(q.read_ctx, E_NOENT, 0, NULL, 0);
-	}
-	q.read = NULL;
+	answer_reads();
 }
 
 /* The feed shows a node; what b holds is given back. */
@@ -230,6 +235,7 @@ static void up_and_registered(void)
 {
 	up();
 	pass(10);
+	answer_reads();
 	take_batches();
 	show_broker(ME);
 	pass(300);
@@ -341,10 +347,14 @@ Test(agent, an_old_registration_has_its_time_after_an_outage)
 {
 	up();
 	show_broker(5);
+	pass(10);
+	answer_reads();
 	pass(1000);
 	state(Q_CONNECTING);
 	pass(60000);
 	state(Q_READY);
+	pass(10);
+	answer_reads();
 	pass(1000);
 	cr_assert(!e.stopped);
 	pass(20000);
@@ -359,6 +369,8 @@ Test(agent, a_broker_with_a_new_volume_waits_for_the_session_at_its_own_address)
 	up();
 	cr_assert_eq(conf_set(a.conf, STR("host.name"), STR("host"), err), OK);
 	show_broker(5);
+	pass(10);
+	answer_reads();
 	pass(60000);
 	cr_assert(!e.stopped);
 }
