@@ -1,9 +1,11 @@
 """Checks what the clients of a schema registry were told. No two schemas of one subject are compatible, and a schema
-belongs to one subject. A call without a response, or with status 500, may take effect at any later time."""
+belongs to one subject. A call without a response, or with status 500, may take effect at any later time.
+One that an isolated broker has turned away takes none."""
 import collections
 import dataclasses
 from typing import Any
 
+TURNED_AWAY = 503
 STATUSES = {"register": {200, 409}, "delete": {200, 404}, "erase": {200, 404}}
 
 
@@ -74,6 +76,7 @@ def check_outcome(subject, calls, versions):
 
 def find_violations(history, stored):
     """stored: the entries of GET /schemas?deleted=true at the end."""
+    history = [call for call in history if call.status != TURNED_AWAY]
     calls, versions = collections.defaultdict(list), collections.defaultdict(list)
     for call in history:
         calls[call.subject].append(call)
