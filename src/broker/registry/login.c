@@ -85,6 +85,19 @@ static bool takes_stored_users(const struct security_settings *s)
 	return false;
 }
 
+/*
+ * An isolated broker does not learn that a password was replaced or an ACL deleted, so its Kafka listeners turn clients
+ * away. A registry without logins and ACLs has no access that could have been revoked, and keeps serializers running.
+ */
+static bool may_have_missed_revocation(const struct registry_process *p)
+{
+	const struct security *security = p->env->security;
+
+	if (atomic_load(bell_word(p->env->bells, BELL_ISOLATED)) == 0)
+		return false;
+	return has_authentication(&security->settings) || security->state->acls_n > 0;
+}
+
 /* The first listener for this kind of token, or -1. Only a JSON Web Token has dots. */
 static int find_token_listener(const struct security_settings *s, struct str token)
 {
@@ -455,6 +468,9 @@ void registry_log_in(struct registry_process *p, struct str authorization, struc
 	/* Clients do not repeat a request that got 401 or 403. */
 	if (security->settings.secured && security->generation == 0)
 		registry_refuse(p, reply, REGISTRY_STORE_ERROR, "The broker has not loaded its users yet. Try again.");
+	else if (may_have_missed_revocation(p))
+		registry_refuse(p, reply, REGISTRY_UNAVAILABLE,
+				"This broker is cut off from its cluster, and cannot check access. Try another one.");
 	else if (!has_authentication(&security->settings))
 		serve_as(p, (struct identity){ .kind = IDENTITY_ANONYMOUS }, STR("ANONYMOUS"), input, reply);
 	else if (str_is_nocase(scheme, "Basic") && credentials.len > 0)

@@ -584,8 +584,10 @@ bool session_is_broker(const struct req *q)
 		return false;
 	switch (q->api->key) {
 	case KAFKA_FETCH:
-	case KAFKA_METADATA:
 		return str_is(q->client_id, purpose_client_id(PURPOSE_REPLICATION));
+	case KAFKA_METADATA:
+		return str_is(q->client_id, purpose_client_id(PURPOSE_REPLICATION)) ||
+		       str_is(q->client_id, purpose_client_id(PURPOSE_PROBE));
 	case KAFKA_WRITE_TXN_MARKERS:
 	case KAFKA_ADD_PARTITIONS_TO_TXN:
 		return str_is(q->client_id, purpose_client_id(PURPOSE_TXN_MARKERS));

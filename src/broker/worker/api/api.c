@@ -95,6 +95,12 @@ static bool may_be_stale(const struct kafka_api *api)
 	}
 }
 
+/* Any client can choose the client id of a probe. */
+static bool is_probe(const struct req *q)
+{
+	return str_is(q->client_id, purpose_client_id(PURPOSE_PROBE)) && session_is_broker(q);
+}
+
 static void route_to_registry(struct req *q)
 {
 	const struct call_registry_response refusal = { .error_code = KAFKA_UNSUPPORTED_VERSION };
@@ -156,9 +162,7 @@ void api_dispatch(struct req *q)
 	count_add(w, counter_of(q->api->key), 1);
 	if (q->api->key < TALLY_API_KEYS)
 		tally_add(w->counters, TALLY_REQUESTS + q->api->key, 1);
-	if (!session_permits(q) ||
-	    (api_broker_is_isolated(w) && may_be_stale(q->api) &&
-	     !str_is(q->client_id, purpose_client_id(PURPOSE_PROBE)))) {
+	if (!session_permits(q) || (api_broker_is_isolated(w) && may_be_stale(q->api) && !is_probe(q))) {
 		req_close(q);
 		return;
 	}
