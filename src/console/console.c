@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "auth/records.h"
 #include "auth/sasl/oidc.h"
 #include "base/mem.h"
 #include "base/strings.h"
@@ -159,19 +160,21 @@ static void send_samples(const struct console *console, const char *key, const s
 	json_decref(input);
 }
 
-/* The body is { password }. The response has the members of AlterUserScramCredentials for SCRAM-SHA-512. */
+/* The body is { password, mechanism }. The response has the other members of an upsertion, but for the name. */
 static void send_salted_password(const struct http_request *request, struct http_exchange *exchange)
 {
 	json_t *input = json_loadb(request->body, request->body_len, 0, NULL);
+	bool is_sha_256 = json_integer_value(json_object_get(input, "mechanism")) == SCRAM_SHA_256;
+	enum digest digest = is_sha_256 ? DIGEST_SHA256 : DIGEST_SHA512;
 	uint8_t salt[32], salted[DIGEST_BYTES_MAX];
 
 	crypto_os()->random(salt, sizeof salt);
-	crypto_os()->pbkdf2(DIGEST_SHA512, bytes_of_str(str_of(record_text(input, "password"))),
+	crypto_os()->pbkdf2(digest, bytes_of_str(str_of(record_text(input, "password"))),
 			    (struct bytes){ salt, sizeof salt }, SCRAM_ITERATIONS, salted);
 	response_send_json(exchange, 200, json_pack(
 		"{s:i, s:o, s:o}", "iterations", SCRAM_ITERATIONS,
 		"salt", wire_hex_to_json((struct bytes){ salt, sizeof salt }),
-		"salted_password", wire_hex_to_json((struct bytes){ salted, sizeof salted })), NULL);
+		"salted_password", wire_hex_to_json((struct bytes){ salted, digest_bytes(digest) })), NULL);
 	json_decref(input);
 }
 

@@ -130,15 +130,18 @@ static bool may_exist(const struct describe_user_scram_credentials_response *r, 
 	return false;
 }
 
+/* A user's two credentials are one harm, so one confirmation holds whether they are sent together or one by one. */
 static void judge_passwords(struct precheck *check, const struct describe_user_scram_credentials_response *r)
 {
 	const struct alter_user_scram_credentials_request *q = check->message;
 
 	for (int32_t i = 0; i < q->upsertions_n; i++) {
-		if (may_exist(r, q->upsertions[i].name))
-			impact_of_new_password(&check->impact, q->upsertions[i].name);
-		else
+		struct str user = q->upsertions[i].name;
+
+		if (!may_exist(r, user))
 			q->upsertions[i].is_new = true;	/* so that the broker holds the request to this finding */
+		else if (i == 0 || !str_eq(user, q->upsertions[i - 1].name))
+			impact_of_new_password(&check->impact, user);
 	}
 }
 

@@ -14,7 +14,7 @@ typedef struct alter_user_scram_credentials_request_scram_credential_deletion sc
 typedef struct alter_user_scram_credentials_request_scram_credential_upsertion scram_upsertion;
 
 struct page {
-	const struct user_change *users;
+	struct user_change *users;
 	struct kc_outcome *results;
 	bool is_sent[PAGE_USERS];
 	int32_t n;
@@ -63,6 +63,14 @@ static struct kc_outcome find_result(const struct alter_user_scram_credentials_r
 	return kc_failure(E_BAD);
 }
 
+/* A deletion beside the new password asks the broker to close the user's connections (auth/admin/admin_users.c). */
+static bool sends_deletion(const struct user_change *user, enum scram_mechanism mechanism)
+{
+	const struct credential_change *change = &user->credentials[mechanism];
+
+	return change->deletes || (change->password && user->disconnects && !user->stays_connected);
+}
+
 /* Sends the credentials from `first` to `last` of the users that are marked, and sets their results. */
 static struct kc_outcome send_page(struct kc *k, struct page *page, enum scram_mechanism first,
 				   enum scram_mechanism last)
@@ -77,7 +85,7 @@ static struct kc_outcome send_page(struct kc *k, struct page *page, enum scram_m
 		for (enum scram_mechanism m = first; page->is_sent[i] && m <= last; m++) {
 			const struct user_change *user = &page->users[i];
 
-			if (user->credentials[m].deletes)
+			if (sends_deletion(user, m))
 				request.deletions[request.deletions_n++] = (scram_deletion){ user->name, (int8_t)m };
 			if (user->credentials[m].password)
 				request.upsertions[request.upsertions_n++] = make_upsertion(k, user, m);
@@ -105,48 +113,16 @@ static bool changes_both(const struct user_change *user)
 	return true;
 }
 
-/*
- * A new password closes no connection, so whoever has stolen the old one would go on reading. Deleting a credential
- * closes all of them. So one is deleted while the other gets the new password, and the next request stores it again.
- * No interruption can thus leave the new password in force beside the old connections.
- *
- * A user that lacks the credential is tried with the other one. Apache Kafka closes nothing, and refuses the request.
- */
-static struct kc_outcome disconnect_users(struct kc *k, const struct page *page)
-{
-	struct user_change *users = admin_command_alloc(k, (size_t)page->n, sizeof *users);
-	struct page first = { users, page->results, .n = page->n };
-	struct kc_outcome outcome = KC_SUCCESS;
-
-	for (enum scram_mechanism m = SCRAM_SHA_256; kc_succeeded(outcome) && m <= SCRAM_SHA_512; m++) {
-		for (int32_t i = 0; i < page->n; i++) {
-			bool is_done = first.is_sent[i] && page->results[i].code != KAFKA_RESOURCE_NOT_FOUND;
-
-			users[i] = page->users[i];
-			first.is_sent[i] = users[i].disconnects && users[i].credentials[m].password && !is_done;
-			users[i].credentials[m] = (struct credential_change){ .deletes = true };
-		}
-		outcome = send_page(k, &first, SCRAM_SHA_256, SCRAM_SHA_512);
-	}
-	return outcome;
-}
-
-static bool has_failed(struct kc_outcome disconnection)
-{
-	if (disconnection.code == KAFKA_RESOURCE_NOT_FOUND || disconnection.code == KAFKA_DUPLICATE_RESOURCE)
-		return false;
-	return !kc_succeeded(disconnection);
-}
-
-/* Apache Kafka takes only one credential of a user in a request. */
+/* Apache Kafka takes only one change of a user in a request. */
 static struct kc_outcome alter_page(struct kc *k, struct page *page)
 {
-	struct kc_outcome outcome = disconnect_users(k, page);
+	for (int32_t i = 0; i < page->n; i++)
+		page->is_sent[i] = true;
+	struct kc_outcome outcome = send_page(k, page, SCRAM_SHA_256, SCRAM_SHA_512);
 
 	for (int32_t i = 0; i < page->n; i++) {
-		if (!kc_succeeded(outcome))
-			page->results[i] = outcome;
-		page->is_sent[i] = !has_failed(page->results[i]);
+		page->is_sent[i] = page->results[i].code == KAFKA_DUPLICATE_RESOURCE && page->users[i].disconnects;
+		page->users[i].stays_connected = page->is_sent[i];
 	}
 	if (kc_succeeded(outcome))
 		outcome = send_page(k, page, SCRAM_SHA_256, SCRAM_SHA_512);
@@ -160,7 +136,7 @@ static struct kc_outcome alter_page(struct kc *k, struct page *page)
 	return outcome;
 }
 
-struct kc_outcome ops_alter_users(struct kc *k, const struct user_change *v, int32_t n, struct kc_outcome **ret)
+struct kc_outcome ops_alter_users(struct kc *k, struct user_change *v, int32_t n, struct kc_outcome **ret)
 {
 	struct kc_outcome outcome = KC_SUCCESS;
 

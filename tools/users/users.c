@@ -118,7 +118,7 @@ static int list_users(struct kc *k, const struct cli *c)
 	return CLI_OK;
 }
 
-int users_alter(struct kc *k, const struct user_change *change)
+int users_alter(struct kc *k, struct user_change *change)
 {
 	struct kc_outcome *result;
 
@@ -213,12 +213,17 @@ void users_note_password(struct kc *k, const struct cli *c, const struct user_ch
 	const char *login_file = client_config_get(kc_config(k), LOGIN_FILE);
 	const char *password = change->credentials[SCRAM_SHA_512].password;
 
+	if (change->stays_connected)
+		printable_line(stderr,
+			       "moldau: the connections of %s stay open, because this cluster cannot close them with a "
+			       "new password. If the former one has leaked, restart the brokers.",
+			       change->name.p);
 	/* With --bootstrap, the password may have changed in another cluster than the profile's. */
 	if (login_file && password && !cli_has(c, "bootstrap"))
 		administrator_store_password(login_file, change->name.p, password);
 }
 
-static int store_password(struct kc *k, const struct cli *c, const struct user_change *change)
+static int store_password(struct kc *k, const struct cli *c, struct user_change *change)
 {
 	int status = users_alter(k, change);
 

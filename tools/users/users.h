@@ -26,7 +26,7 @@ struct user_change users_plan_password(const struct cli *c, const char *user, co
 void users_note_password(struct kc *k, const struct cli *c, const struct user_change *change);
 /* For user_change.disconnects, if the user has another password now. */
 bool users_should_disconnect(struct kc *k, const struct cli *c, const char *user);
-int users_alter(struct kc *k, const struct user_change *change);
+int users_alter(struct kc *k, struct user_change *change);
 
 /* That of --mechanism, or 0. Ends the program if the option names neither. */
 enum scram_mechanism users_mechanism_option(const struct cli *c);

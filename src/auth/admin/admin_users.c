@@ -23,12 +23,15 @@ struct change {
 	const upsertion *upsertion;	/* NULL: a deletion */
 };
 
+/* The deletion of a credential comes before its upsertion. */
 static int compare_changes(const void *a, const void *b)
 {
 	const struct change *x = a, *y = b;
 	int order = str_cmp(x->name, y->name);
 
-	return order != 0 ? order : x->mechanism - y->mechanism;
+	if (order == 0)
+		order = x->mechanism - y->mechanism;
+	return order != 0 ? order : (x->upsertion != NULL) - (y->upsertion != NULL);
 }
 
 static void describe_user(struct admin *x, const struct auth_user *user, user_description *d)
@@ -153,6 +156,35 @@ static bool check_is_new(const struct auth_user *existing, const struct change *
 		      "Somebody else has just created this user, and it keeps the password that they chose");
 }
 
+/*
+ * Whoever has stolen a password stays connected when it is replaced. But an upsertion cannot end the user's sessions:
+ * operators such as Strimzi's store the same password again and again, and with another salt it looks like a new one.
+ * So a client asks for that by deleting the credential in the same request, whether or not the user has it. Apache
+ * Kafka refuses such a pair, which tells the client that the connections stay open.
+ */
+static bool apply_changes(const struct admin *x, const struct change *v, uint32_t n, struct auth_user *user,
+			  alter_result *result)
+{
+	for (uint32_t i = 0; i < n; i++) {
+		bool is_superseded = i + 1 < n && v[i].mechanism == v[i + 1].mechanism;
+
+		if (is_superseded && compare_changes(&v[i], &v[i + 1]) == 0)
+			return refuse(result, KAFKA_DUPLICATE_RESOURCE,
+				      "A user credential cannot be altered twice in the same request");
+		if (!is_superseded && !apply_change(x, &v[i], user, result))
+			return false;
+	}
+	return true;
+}
+
+static bool has_deletion(const struct change *v, uint32_t n)
+{
+	for (uint32_t i = 0; i < n; i++)
+		if (!v[i].upsertion)
+			return true;
+	return false;
+}
+
 /* All changes of one user take effect together, or none does. */
 static void alter_user(struct admin *x, const struct change *v, uint32_t n, alter_result *result)
 {
@@ -162,13 +194,8 @@ static void alter_user(struct admin *x, const struct change *v, uint32_t n, alte
 	struct buf value;
 
 	*result = (alter_result){ .user = v[0].name, .error_message = STR_NULL };
-	bool ok = check_owner(x, existing, result);
+	bool ok = check_owner(x, existing, result) && apply_changes(x, v, n, &user, result);
 
-	for (uint32_t i = 0; ok && i < n; i++)
-		ok = i > 0 && v[i].mechanism == v[i - 1].mechanism ?
-		     refuse(result, KAFKA_DUPLICATE_RESOURCE,
-			    "A user credential cannot be altered twice in the same request") :
-		     apply_change(x, &v[i], &user, result);
 	for (uint32_t i = 0; ok && i < n; i++)
 		ok = check_is_new(existing, &v[i], result);
 	if (ok && !existing && x->state->users_n + x->writes_n > ADMIN_RECORDS_MAX)
@@ -176,7 +203,7 @@ static void alter_user(struct admin *x, const struct change *v, uint32_t n, alte
 	if (!ok)
 		return;
 	/* Sessions are bound to the node, so the deletion of either credential replaces it. */
-	if (existing && (!v[0].upsertion || !v[n - 1].upsertion)) {
+	if (existing && has_deletion(v, n)) {
 		admin_delete(x, &existing->origin);
 		existing = NULL;
 	}

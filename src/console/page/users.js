@@ -3,7 +3,7 @@
 import { aclsQuery } from './acls.js';
 import { msk, request, url } from './api.js';
 import { count, toHex } from './format.js';
-import { confirmDeletion, field, input, openDialog } from './forms.js';
+import { checkbox, confirmDeletion, field, input, openDialog } from './forms.js';
 import { call } from './kafka.js';
 import { may } from './permissions.js';
 import { query } from './state.js';
@@ -15,35 +15,54 @@ const MECHANISMS = { 1: 'SCRAM-SHA-256', 2: 'SCRAM-SHA-512' };
 const ITERATIONS = 8192;
 
 /** The password leaves the browser only if the page has no TLS, and so no crypto.subtle. */
-async function saltPassword(password) {
-  if (!crypto.subtle) return { mechanism: SHA_512, ...(await request('POST', '/salt', { password })) };
+async function saltPassword(password, mechanism) {
+  if (!crypto.subtle) return request('POST', '/salt', { password, mechanism });
+  const length = mechanism === SHA_256 ? 256 : 512;
   const salt = crypto.getRandomValues(new Uint8Array(32));
   const key = await crypto.subtle.importKey('raw', new TextEncoder().encode(password), 'PBKDF2', false, ['deriveBits']);
   const bits = await crypto.subtle.deriveBits(
-    { name: 'PBKDF2', hash: 'SHA-512', salt, iterations: ITERATIONS },
+    { name: 'PBKDF2', hash: `SHA-${length}`, salt, iterations: ITERATIONS },
     key,
-    512,
+    length,
   );
-  return {
-    mechanism: SHA_512,
-    iterations: ITERATIONS,
-    salt: toHex(salt),
-    salted_password: toHex(new Uint8Array(bits)),
-  };
+  return { iterations: ITERATIONS, salt: toHex(salt), salted_password: toHex(new Uint8Array(bits)) };
 }
 
 const loadUsers = async (cluster) => (await call(cluster, 'DescribeUserScramCredentials', { users: null })).results;
 
-/** The former password would go on working with that mechanism. Apache Kafka needs a request of its own for this. */
-async function deleteOtherCredential(cluster, name) {
-  const credentials = (await loadUsers(cluster)).find(({ user }) => user === name)?.credential_infos ?? [];
-  if (!credentials.some(({ mechanism }) => mechanism === SHA_256)) return;
-  await call(cluster, 'AlterUserScramCredentials', { deletions: [{ name, mechanism: SHA_256 }] });
+const usersQuery = (cluster) => query(['users', cluster], () => loadUsers(cluster));
+
+/**
+ * Deletions beside the upsertions ask the broker to close the user's connections (auth/admin/admin_users.c).
+ * Apache Kafka takes only one change of a user in a request. Returns whether the connections were closed.
+ */
+async function storeCredentials(cluster, upsertions, disconnects) {
+  const deletions = disconnects ? upsertions.map(({ name, mechanism }) => ({ name, mechanism })) : [];
+  try {
+    await call(cluster, 'AlterUserScramCredentials', { deletions, upsertions });
+    return disconnects;
+  } catch (error) {
+    if (error.code !== 'DUPLICATE_RESOURCE') throw error;
+  }
+  for (const upsertion of upsertions) await call(cluster, 'AlterUserScramCredentials', { upsertions: [upsertion] });
+  return false;
+}
+
+/** It replaces each credential that the user has, since the former password would go on working with that mechanism. */
+async function saveUser(cluster, { user: name, password, keepsConnections }) {
+  const existing = (await loadUsers(cluster)).find(({ user }) => user === name);
+  const hasSha256 = existing?.credential_infos.some(({ mechanism }) => mechanism === SHA_256);
+  const toUpsertion = async (mechanism) => ({ name, mechanism, ...(await saltPassword(password, mechanism)) });
+  const upsertions = await Promise.all((hasSha256 ? [SHA_512, SHA_256] : [SHA_512]).map(toUpsertion));
+  const wereClosed = await storeCredentials(cluster, upsertions, Boolean(existing) && !keepsConnections);
+  if (!existing) return `Saved the user ${name}.`;
+  return `Replaced the password of ${name}. Its connections ${wereClosed ? 'are closed' : 'stay open'}.`;
 }
 
 /** `secretOf` gives the ARN of the secret from which a user comes, if any. */
 function openUserDialog(cluster, secretOf) {
-  const values = { user: '', password: '' };
+  const values = { user: '', password: '', keepsConnections: false };
+  const hint = 'For a routine change. Otherwise they are closed, so that a leaked password is of no further use.';
   openDialog({
     title: 'Add a user',
     action: 'Add',
@@ -51,13 +70,10 @@ function openUserDialog(cluster, secretOf) {
     body: () => [
       field('User name', input(values, 'user', { required: true })),
       field('Password', input(values, 'password', { required: true, type: 'password', autocomplete: 'new-password' })),
+      usersQuery(cluster).data?.some(({ user }) => user === values.user) &&
+        checkbox(values, 'keepsConnections', 'Keep the connections of this user open', hint),
     ],
-    submit: async () => {
-      const upsertions = [{ name: values.user, ...(await saltPassword(values.password)) }];
-      await call(cluster, 'AlterUserScramCredentials', { upsertions });
-      await deleteOtherCredential(cluster, values.user);
-      return `Saved the user ${values.user}.`;
-    },
+    submit: () => saveUser(cluster, values),
   });
 }
 
@@ -148,7 +164,6 @@ function userColumns(cluster, secretOf) {
 export function usersView(cluster) {
   const { clusterName: name, clusterArn, provisioned } = cluster;
   if (clusterArn && !provisioned?.clientAuthentication?.sasl?.scram?.enabled) return null;
-  const load = () => loadUsers(name);
   const asked = query(['secrets', name], async () => (clusterArn ? loadSecrets(cluster) : new Map()));
   const byUser = new Map([...(asked.data ?? [])].map(([arn, user]) => [user, arn]));
   const secretOf = (user) => byUser.get(user);
@@ -162,7 +177,7 @@ export function usersView(cluster) {
       'SCRAM users',
       [
         asked.error && notice('busy', `It is not known which users come from secrets. ${asked.error.message}`),
-        loaded(query(['users', name], load), usersTable),
+        loaded(usersQuery(name), usersTable),
       ],
       may('kafka-cluster:AlterCluster') && button([icon('plus'), 'Add user'], () => openUserDialog(name, secretOf)),
     ),

@@ -107,6 +107,12 @@ def test_a_cluster_with_the_versions_of_kafka_2_8_in_the_browser():
         browser.sign_in()
         use_topics_records_and_groups(browser, "legacy", address)
         add_and_remove_an_acl(browser, "legacy")
+        cluster.moldau("users", "set", "app", stdin="former")
+        browser.click("Add user")
+        browser.submit("Add", harm="its present password stops working", user="app", password="new")
+        browser.see("Its connections stay open", ".toast")
+        assert [row["iterations"] for row in json.loads(cluster.moldau("users", "list", "--output", "json").stdout)
+                ] == [8192, 8192]
         with Connection(cluster.brokers[1].address) as connection:
             connection.call("CreateAcls", 3, creations=[
                 {"resource_type": 2, "resource_name": "pii-*", "resource_pattern_type": 3, "principal": "User:bob",

@@ -6,9 +6,10 @@ from confluent_kafka import Producer
 
 from harness.browser import Browser
 from harness.cluster import wait_for
-from harness.console import Page
+from harness.console import Page, running
 from harness.control_plane import ControlPlane
 from harness.isolated import isolated
+from harness.secured import SecuredCluster
 
 
 def produce_as(plane, cluster, user, password):
@@ -62,10 +63,6 @@ def test_a_user_and_an_acl_from_the_console_apply_to_clients():
         browser.click("Add user")
         browser.submit("Add", user="alice", password="pässword")
         browser.see("alice\tSCRAM-SHA-512")
-        cluster.moldau("users", "set", "alice", stdin="leaked")
-        browser.click("Add user")
-        browser.submit("Add", harm="its present password stops working", user="alice", password="pässword")
-        assert "SCRAM-SHA-256" not in cluster.moldau("users", "list")
         assert produce_as(plane, cluster, "alice", "pässword") is None
         browser.click("Add ACL")
         browser.submit("Add", harm="gets its first ACL", principal="User:alice", operation="Read", resource="t")
@@ -77,6 +74,45 @@ def test_a_user_and_an_acl_from_the_console_apply_to_clients():
         browser.click("Delete")
         browser.submit("Delete", confirmation="alice")
         browser.see("No users")
+
+
+def replace_password(browser, user, password, outcome, **options):
+    browser.click("Add user")
+    browser.submit("Add", harm="its present password stops working", user=user, password=password, **options)
+    browser.see(f"Replaced the password of {user}. Its connections {outcome}.", ".toast")
+
+
+def replace_passwords(browser, cluster):
+    def can_log_in(mechanism, password):
+        login = cluster.properties("both", cluster.librdkafka(
+            "SCRAM", sasl_mechanism=mechanism, sasl_username="both", sasl_password=password))
+        return cluster.command("SCRAM", login, "topics", "list").returncode == 0
+
+    cluster.moldau("users", "set", "one", "--mechanism", "SCRAM-SHA-512", stdin="first")
+    cluster.moldau("users", "set", "both", stdin="first")
+    browser.sign_in()
+    browser.open("/clusters/shop/access")
+    for user in "one", "both":
+        with cluster.connect("SCRAM").login(user, "first") as connection:
+            replace_password(browser, user, "second", "stay open", keepsConnections=True)
+            with cluster.connect("SCRAM").login(user, "second"):
+                assert connection.call("ApiVersions", 0)
+            replace_password(browser, user, "third", "are closed")
+            wait_for("it is closed", lambda connection=connection: not connection.call("ApiVersions", 0))
+    for mechanism in "SCRAM-SHA-256", "SCRAM-SHA-512":
+        assert [can_log_in(mechanism, password) for password in ("first", "second", "third")] == [False, False, True]
+
+
+@isolated
+def test_a_new_password_closes_the_connections_unless_they_are_to_be_kept():
+    cluster = SecuredCluster(settings={"workers": 1})
+    with running(cluster), ControlPlane("--listen", "0.0.0.0:9080", "--allow-http") as plane:
+        attached = plane.clusters("attach", "shop", "--bootstrap", cluster.address("ADMIN"), "--command-config",
+                                  cluster.admin_properties)
+        assert attached.returncode == 0, attached.stderr
+        for host in None, "moldau.test":    # without a secure context, the server salts the password
+            with Browser(plane, host) as browser:
+                replace_passwords(browser, cluster)
 
 
 @isolated

@@ -2,6 +2,7 @@
 
 import contextlib
 import glob
+import json
 import os
 import signal
 import socket
@@ -142,6 +143,27 @@ def test_scram_users_follow_their_secrets():
         assert "DeletedDate" in secrets.describe_secret(SecretId=bob)
         for path in ["log", *glob.glob(f"{plane.dir}/audit*"), *glob.glob(f"{cluster.dir}/logs/*")]:
             assert "-password" not in read(path)
+
+
+@isolated
+def test_a_rotation_keeps_the_connections_and_a_disassociation_closes_them():
+    """As in MSK, where a secret is rotated on a schedule, and applications learn the password later."""
+    with ControlPlane() as plane:
+        cluster = create(plane, ClientAuthentication={"Sasl": SCRAM})
+        cluster.scram_address = bootstrap(cluster)["SaslScram"].split(",")[0]
+        secret = add_user(cluster, "alice", "first")
+        wait_for("alice logs in", lambda: can_log_in(cluster, "alice", "first"))
+        with connect(cluster, "SaslScram") as application:
+            application.login_with_scram("alice", "first")
+            for password in "first", "second":
+                plane.client("secretsmanager").put_secret_value(
+                    SecretId=secret, SecretString=json.dumps({"username": "alice", "password": password}))
+            wait_for("the new password works", lambda: can_log_in(cluster, "alice", "second"))
+            assert application.call("ApiVersions", 0)
+            plane.msk.batch_disassociate_scram_secret(ClusterArn=cluster.arn, SecretArnList=[secret])
+            plane.msk.batch_associate_scram_secret(ClusterArn=cluster.arn, SecretArnList=[secret])
+            wait_for("the connection is closed", lambda: not application.call("ApiVersions", 0))
+        wait_for("alice logs in again", lambda: can_log_in(cluster, "alice", "second"))
 
 
 @isolated
