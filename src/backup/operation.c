@@ -244,11 +244,17 @@ static bool download_topic(struct backup_attempt *a, struct backup_restore *r)
 
 /* ---- a take-back ---- */
 
+/* Those that may also appear during the download. */
+static bool collect_late_obstacles(struct backup_restore *r, const struct present_topic *present)
+{
+	return restore_check_policy(r, present) && restore_collect_users(r, present);
+}
+
 /* Fills r->obstacles. False: the cluster could not be asked. */
 static bool collect_obstacles(struct backup_restore *r, const struct present_topic *present)
 {
 	restore_list_clients(r, present);
-	return restore_measure_room(r, present) && restore_collect_users(r, present);
+	return restore_measure_room(r, present) && collect_late_obstacles(r, present);
 }
 
 static bool pass_gate(struct backup_restore *r)
@@ -283,7 +289,7 @@ static bool close_present_topic(struct backup_attempt *a, struct backup_restore 
 	restore_list_clients(r, present);
 	restore_warn_of_clients(r);
 	/* Each closing holds up transactions, so it is not begun in vain. */
-	if (!r->is_forced && (!restore_collect_users(r, present) || !restore_require_no_obstacles(r)))
+	if (!r->is_forced && (!collect_late_obstacles(r, present) || !restore_require_no_obstacles(r)))
 		return false;
 	if (!restore_topic_acls(r, restore_selected_topic(r)) || !restore_compare_present(r, present))
 		return false;

@@ -4,13 +4,18 @@
 #include "base/assert.h"
 #include "base/conf.h"
 #include "base/minmax.h"
-#include "meta/admin/exchange.h"
+#include "base/strings.h"
+#include "base/text.h"
+#include "meta/admin/rollback_settings.h"
+#include "meta/settings.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_gen.h"
 
 #define METADATA_VERSION 12
 #define LOG_DIRS_VERSION 4
 #define CONFIGS_VERSION 4
+#define NUMBER_BYTES 24
+#define SHOWN_BYTES 200		/* of a setting's value */
 #define MIB (INT64_C(1) << 20)
 
 static void *allocate(struct backup_source *s, size_t n, size_t size)
@@ -138,64 +143,151 @@ bool restore_measure_room(struct backup_restore *r, const struct present_topic *
 	return true;
 }
 
-/* ---- differences ---- */
+/* ---- settings (BACKUP-22) ---- */
 
-/* Its value at the point; null: it had the default. */
-static struct str find_former_value(const struct backup_topic *topic, struct str name)
-{
-	for (int32_t i = 0; i < topic->settings_n; i++)
-		if (str_eq(topic->settings[i].name, name))
-			return topic->settings[i].value;
-	return STR_NULL;
-}
+typedef struct describe_configs_response_describe_configs_resource_result described_setting;
 
-static bool is_longer_retention(const struct backup_topic *then, struct str name, struct str value)
-{
-	int64_t limit;
+struct present_settings {		/* valid until the next call to the cluster */
+	const described_setting *v;
+	int32_t n, replicas;
+	bool is_tiered;
+};
 
-	if (value.len < 0 || !conf_parse_int(conf_trim(value), &limit))
-		return false;
-	if (str_is(name, "retention.ms"))
-		return control_keeps_retention(limit, then->retention_ms);
-	return str_is(name, "retention.bytes") && control_keeps_retention(limit, then->retention_bytes);
-}
-
-static void compare_setting(struct backup_restore *r,
-			    const struct describe_configs_response_describe_configs_resource_result *now)
-{
-	struct str then = find_former_value(&restore_selected_topic(r)->stored, now->name);
-	struct str value = now->value.len >= 0 ? now->value : STR("none");
-
-	/* The restore sets it anew, and says so. */
-	if (str_is(now->name, "retention.paused.until.ms"))
-		return;
-	if (is_longer_retention(&restore_selected_topic(r)->stored, now->name, now->value))
-		return;
-	if (then.len < 0 && now->config_source != META_TOPIC)
-		return;
-	if (then.len < 0)
-		then = STR("its earlier default");
-	if (!str_eq(then, value))
-		restore_add_difference(r, "setting_changes", "%.*s goes from %.*s back to %.*s.", now->name.len,
-				       now->name.p, min(value.len, 200), value.p, min(then.len, 200), then.p);
-}
-
-static bool compare_settings(struct backup_restore *r)
+static bool read_settings(struct backup_restore *r, const struct present_topic *present, struct present_settings *ret)
 {
 	struct backup_source *s = &r->source;
 	struct describe_configs_request_describe_configs_resource topic = { .resource_type = RESOURCE_TOPIC,
 									    .resource_name = str_of(r->topic),
 									    .configuration_keys_n = -1 };
-	const struct describe_configs_request request = { .resources = &topic, .resources_n = 1 };
+	const struct describe_configs_request request = { .resources = &topic, .resources_n = 1,
+							  .include_synonyms = true };
 	struct describe_configs_response response;
 	int err = s->port->call(s->port->ctx, NULL, KAFKA_DESCRIBE_CONFIGS, CONFIGS_VERSION, &request, &response);
 
+	*ret = (struct present_settings){ .replicas = present->replicas_n / max(present->partitions, 1) };
 	if (err != OK)
 		return restore_fail_call(s, STR(""), err, KAFKA_NONE, STR_NULL);
-	for (int32_t i = 0; response.results_n == 1 && i < response.results[0].configs_n; i++)
-		compare_setting(r, &response.results[0].configs[i]);
+	if (response.results_n != 1 || response.results[0].error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION)
+		return true;
+	if (response.results[0].error_code != KAFKA_NONE)
+		return restore_fail_call(s, STR("reading the topic's settings"), OK, response.results[0].error_code,
+					 response.results[0].error_message);
+	ret->v = response.results[0].configs;
+	ret->n = response.results[0].configs_n;
+	for (int32_t i = 0; i < ret->n; i++)
+		if (str_is(ret->v[i].name, "remote.storage.enable"))
+			ret->is_tiered = str_is_nocase(ret->v[i].value, "true");
 	return true;
 }
+
+static struct str format_number(struct backup_source *s, int64_t number)
+{
+	struct text t = text_open(allocate(s, NUMBER_BYTES, 1), NUMBER_BYTES);
+
+	text_i64(&t, number);
+	return str_of(t.p);
+}
+
+/* Its value at the point. Null: it had the default, and the point does not say what that was. */
+static struct str find_former_value(struct backup_restore *r, struct str name)
+{
+	const struct backup_topic *topic = &restore_selected_topic(r)->stored;
+
+	for (int32_t i = 0; i < topic->settings_n; i++)
+		if (str_eq(topic->settings[i].name, name))
+			return conf_trim(topic->settings[i].value);
+	if (str_is(name, "retention.ms"))
+		return format_number(&r->source, topic->retention_ms);
+	if (str_is(name, "retention.bytes"))
+		return format_number(&r->source, topic->retention_bytes);
+	return str_is(name, "cleanup.policy") ? rollback_name_policy(topic->cleanup) : STR_NULL;
+}
+
+/* The value that would be in force without the topic's own. */
+static struct str find_default(const struct present_settings *all, const described_setting *now)
+{
+	const struct conf_def *d = conf_topic_def(now->name);
+
+	if (now->config_source != META_TOPIC)
+		return now->value;
+	for (int32_t i = 0; i < now->synonyms_n; i++)
+		if (now->synonyms[i].source != META_TOPIC && now->synonyms[i].source != META_DEFAULT)
+			return now->synonyms[i].value;
+	if (str_is(now->name, "min.insync.replicas"))
+		return str_of(meta_default_min_isr(all->replicas));
+	return d && d->def ? str_of(d->def) : STR_NULL;
+}
+
+static struct rollback_setting pair_values(struct backup_restore *r, const struct present_settings *all,
+					   const described_setting *now)
+{
+	struct str then = find_former_value(r, now->name);
+
+	if (then.len < 0)
+		then = find_default(all, now);
+	return (struct rollback_setting){ now->name, now->value.len >= 0 ? now->value : STR(""),
+					  then.len >= 0 ? then : STR(""), all->is_tiered };
+}
+
+static struct str show_value(struct str value)
+{
+	return value.len > 0 ? (struct str){ value.p, min(value.len, SHOWN_BYTES) } : STR("none");
+}
+
+static void compare_setting(struct backup_restore *r, struct rollback_setting setting)
+{
+	struct str name = setting.name, now = show_value(setting.now), then = show_value(setting.then);
+	enum rollback_choice choice = rollback_choose(setting);
+
+	/* The restore sets it anew, and says so. */
+	if (str_is(name, "retention.paused.until.ms"))
+		return;
+	if (choice == ROLLBACK_REVERTS)
+		restore_add_difference(r, "setting_changes", "%.*s goes from %.*s back to %.*s.", TEXT_STR(name),
+				       TEXT_STR(now), TEXT_STR(then));
+	if (choice == ROLLBACK_KEEPS)
+		restore_add_difference(r, "setting_stays", "To protect the records, %.*s stays %.*s. It was %.*s.",
+				       TEXT_STR(name), TEXT_STR(now), TEXT_STR(then));
+	if (choice == ROLLBACK_NO_POLICY)
+		restore_add_difference(r, "no_cleanup_policy",
+				       "A forced rollback leaves cleanup.policy empty. The topic then deletes no "
+				       "record, and keeps growing until you set it to %.*s or %.*s.",
+				       TEXT_STR(now), TEXT_STR(then));
+}
+
+static bool compare_settings(struct backup_restore *r, const struct present_topic *present)
+{
+	struct present_settings all;
+
+	if (!read_settings(r, present, &all))
+		return false;
+	for (int32_t i = 0; i < all.n; i++)
+		compare_setting(r, pair_values(r, &all, &all.v[i]));
+	return true;
+}
+
+bool restore_check_policy(struct backup_restore *r, const struct present_topic *present)
+{
+	struct present_settings all;
+
+	if (!read_settings(r, present, &all))
+		return false;
+	for (int32_t i = 0; i < all.n; i++) {
+		struct rollback_setting policy = pair_values(r, &all, &all.v[i]);
+
+		if (rollback_choose(policy) == ROLLBACK_NO_POLICY)
+			restore_add_obstacle(r, "cleanup_policy_changed",
+					     "cleanup.policy has changed from %.*s to %.*s, and each deletes records "
+					     "that the other keeps. If the change was a mistake, first run `moldau "
+					     "configs set --topic %.249s cleanup.policy=%.*s`. Otherwise force the "
+					     "rollback, and set the policy afterwards.",
+					     TEXT_STR(policy.then), TEXT_STR(policy.now), r->topic,
+					     TEXT_STR(policy.then));
+	}
+	return true;
+}
+
+/* ---- differences ---- */
 
 bool restore_compare_present(struct backup_restore *r, const struct present_topic *present)
 {
@@ -204,7 +296,7 @@ bool restore_compare_present(struct backup_restore *r, const struct present_topi
 	if (partitions != present->partitions)
 		restore_add_difference(r, "partitions_change", "The number of partitions goes from %d back to %d.",
 				       (int)present->partitions, (int)partitions);
-	if (!compare_settings(r))
+	if (!compare_settings(r, present))
 		return false;
 	restore_advise_copy(r, present);
 	restore_add_difference(r, "new_topic_id",

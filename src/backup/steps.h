@@ -106,6 +106,8 @@ struct present_topic {			/* in the source's arena */
 bool restore_find_present(struct backup_restore *r, struct present_topic *ret);
 /* Adds the differences between the present topic and the one that takes its place. */
 bool restore_compare_present(struct backup_restore *r, const struct present_topic *present);
+/* Adds an obstacle if neither the present cleanup policy nor that of the point is safe. */
+bool restore_check_policy(struct backup_restore *r, const struct present_topic *present);
 /* Adds an obstacle for the first broker that lacks room for the restored topic. */
 bool restore_measure_room(struct backup_restore *r, const struct present_topic *present);
 

@@ -12,6 +12,8 @@
 enum danger {
 	IF_LOWERED,			/* a negative number is no limit */
 	IF_RAISED,			/* 0 is no limit */
+	IF_HIGHER,			/* 0 is the strictest limit */
+	IF_LESS_DURABLE,
 	IF_TURNED_ON,
 	IF_TURNED_OFF,
 	IF_ZEROED,
@@ -49,6 +51,16 @@ static const struct rule topic_rules[] = {
 	  .text = "retention resumes earlier, and deletes the old records of a restore" },
 	{ "unclean.leader.election.enable", IF_TURNED_ON, HARM_DATA_LOSS,
 	  .text = "a partition without an in-sync replica gets a leader that lacks committed records" },
+	{ 0 },
+};
+
+/* These are ordinary tuning, so a user needs no consent to change them. But nothing else may weaken them. */
+static const struct rule topic_safeguards[] = {
+	{ .name = "durability", .danger = IF_LESS_DURABLE },
+	{ .name = "flush.messages", .danger = IF_HIGHER },
+	{ .name = "flush.ms", .danger = IF_HIGHER },
+	{ .name = "max.compaction.lag.ms", .danger = IF_LOWERED },
+	{ .name = "min.insync.replicas", .danger = IF_LOWERED },
 	{ 0 },
 };
 
@@ -284,6 +296,16 @@ static bool loses_principal(struct str before, struct str after)
 	return false;
 }
 
+static int rank_durability(struct str value, int if_unknown)
+{
+	static const char *const weakest_first[] = { "replicated", "quorum", "all" };
+
+	for (int i = 0; i < 3; i++)
+		if (str_is(value, weakest_first[i]))
+			return i;
+	return if_unknown;
+}
+
 static bool is_dangerous(enum danger danger, struct str before, struct str after)
 {
 	switch (danger) {
@@ -291,6 +313,10 @@ static bool is_dangerous(enum danger danger, struct str before, struct str after
 		return parse_limit(after, 0, 0) < parse_limit(before, 0, UNLIMITED);
 	case IF_RAISED:
 		return parse_limit(after, 1, UNLIMITED) > parse_limit(before, 1, 0);
+	case IF_HIGHER:
+		return parse_limit(after, 0, UNLIMITED) > parse_limit(before, 0, 0);
+	case IF_LESS_DURABLE:
+		return rank_durability(after, 0) < rank_durability(before, 2);
 	case IF_TURNED_ON:
 		return !str_is_nocase(before, "true") && !str_is_nocase(after, "false");
 	case IF_TURNED_OFF:
@@ -308,6 +334,20 @@ static bool is_dangerous(enum danger danger, struct str before, struct str after
 	default:
 		return before.len < 0 || !str_eq(before, after);
 	}
+}
+
+static bool is_dangerous_by(const struct rule *rules, struct str name, struct str before, struct str after)
+{
+	for (const struct rule *rule = rules; rule->name; rule++)
+		if (str_is(name, rule->name))
+			return is_dangerous(rule->danger, before, after);
+	return false;
+}
+
+bool impact_weakens_topic(struct str name, struct str before, struct str after)
+{
+	return is_dangerous_by(topic_rules, name, before, after) ||
+	       is_dangerous_by(topic_safeguards, name, before, after);
 }
 
 static const char *describe_policy_change(struct str before, struct str after)

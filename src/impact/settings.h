@@ -46,4 +46,10 @@ void impact_of_topic_settings(struct impact *impact, struct str topic, const str
 void impact_of_broker_settings(struct impact *impact, const struct impact_settings *before,
 			       const struct impact_settings *after);
 
+/*
+ * Whether changing this topic setting lets more records be deleted, or protects them less, under any cleanup policy.
+ * Every change of the policy itself counts.
+ */
+bool impact_weakens_topic(struct str name, struct str before, struct str after);
+
 #endif

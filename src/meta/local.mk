@@ -19,9 +19,10 @@ src_meta_libmeta_a_SOURCES += %D%/admin/erasure.c %D%/admin/erasure.h
 src_meta_libmeta_a_SOURCES += %D%/restore_operations.c %D%/restore_operations.h %D%/admin/restore_requests.c \
 	%D%/admin/restore_requests.h
 PURE_LIBS += src/meta/libmeta.a
-META_LIBS = src/meta/libmeta.a src/wire/libwire.a $(CONF_LIBS)
+META_LIBS = src/meta/libmeta.a $(IMPACT_LIBS) src/wire/libwire.a $(CONF_LIBS)
 src_meta_libmeta_a_SOURCES += %D%/balancing.c %D%/balancing.h %D%/kafka_rule.c %D%/kafka_rule.h
 src_meta_libmeta_a_SOURCES += %D%/directories.c %D%/directories.h %D%/admin/exchange.c %D%/admin/exchange.h
+src_meta_libmeta_a_SOURCES += %D%/admin/rollback_settings.c %D%/admin/rollback_settings.h
 src_meta_libmeta_a_SOURCES += %D%/admin/floors.c %D%/admin/floors.h %D%/origin.c %D%/origin.h
 src_meta_libmeta_a_SOURCES += %D%/effect.c %D%/effect.h %D%/file_retention.c %D%/file_retention.h %D%/settings.h
 src_meta_libmeta_a_SOURCES += %D%/record_settings.c %D%/record_settings.h %D%/histories.c %D%/histories.h

@@ -159,8 +159,8 @@ static bool resolve_value(const struct meta *m, const struct conf *c, int32_t no
 		text_i64(&t, longer.value);
 		return true;
 	}
-	if (*ret_source == META_DEFAULT && strcmp(d->name, "min.insync.replicas") == 0 && read_replicas(topic) >= 3)
-		value = "2";
+	if (*ret_source == META_DEFAULT && strcmp(d->name, "min.insync.replicas") == 0)
+		value = meta_default_min_isr(read_replicas(topic));
 	if (n > 0 && v[0].factor != 1 && conf_parse_int(str_of(value), &num) &&
 	    num <= INT64_MAX / v[0].factor) {
 		text_i64(&t, num < 0 ? num : num * v[0].factor);

@@ -14,4 +14,10 @@ struct meta_resolution {
 struct meta_resolution meta_resolve_topic_value(const struct meta *m, const struct conf *c, int32_t node,
 						struct str topic, int32_t rf, const struct conf_def *d, char *ret);
 
+/* A topic's min.insync.replicas if neither the topic nor the cluster sets it. */
+static inline const char *meta_default_min_isr(int32_t replicas)
+{
+	return replicas >= 3 ? "2" : "1";
+}
+
 #endif

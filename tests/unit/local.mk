@@ -137,7 +137,7 @@ check_PROGRAMS += tests/unit/test_agent.tap
 TESTS += tests/unit/test_agent.tap
 tests_unit_test_agent_tap_SOURCES = %D%/broker/test_agent.c %D%/worker_env.h %D%/fake_image.h
 tests_unit_test_agent_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
-tests_unit_test_agent_tap_LDADD = $(AGENT_LIBS) $(CLIENT_LIBS) src/meta/libmeta.a $(tests_unit_test_worker_tap_LDADD)
+tests_unit_test_agent_tap_LDADD = $(AGENT_LIBS) $(CLIENT_LIBS) $(META_LIBS) $(tests_unit_test_worker_tap_LDADD)
 endif
 
 if HAVE_CRITERION

@@ -6,6 +6,7 @@
 #include "base/minmax.h"
 #include "base/mutant.h"
 #include "meta/admin/exchange.h"
+#include "meta/admin/rollback_settings.h"
 #include "meta/admin/upgrade.h"
 #include "meta/deleted_topics.h"
 #include "meta/directories.h"
@@ -430,7 +431,6 @@ static struct str plan_pause(struct control *x, int64_t retention_ms)
 static struct create_topics_request_creatable_topic plan_topic(struct control *x, struct str name,
 							       const struct backup_topic *from)
 {
-	static const char *const policies[] = { "", "delete", "compact", "compact,delete" };
 	int32_t brokers = control_placeable(x);
 	struct create_topics_request_creatable_topic t = {
 		.name = name,
@@ -449,7 +449,7 @@ static struct create_topics_request_creatable_topic plan_topic(struct control *x
 			add_setting(&t, s->name, s->value);
 	pin_setting(x, &t, "retention.ms", control_num(x, "", from->retention_ms, "", 0, ""));
 	pin_setting(x, &t, "retention.bytes", control_num(x, "", from->retention_bytes, "", 0, ""));
-	pin_setting(x, &t, "cleanup.policy", str_of(policies[from->cleanup & 3]));
+	pin_setting(x, &t, "cleanup.policy", rollback_name_policy(from->cleanup));
 	return t;
 }
 

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/minmax.h"
 #include "meta/admin/backup_requests.h"
+#include "meta/admin/rollback_settings.h"
 #include "meta/directories.h"
 #include "meta/histories.h"
 #include "meta/level.h"
@@ -27,6 +28,26 @@ static assignment copy_assignment(struct control *x, const struct meta_part *fro
 	return to;
 }
 
+/* Retention by size and compaction run during the download, and the point may already contain the mistaken value. */
+static void merge_planned_settings(struct control *x, const struct meta_topic *present,
+				   struct create_topics_request_creatable_topic *plan)
+{
+	struct own_settings own = { control_alloc(x, 2 * (size_t)plan->configs_n, sizeof *own.kv),
+				    (uint32_t)plan->configs_n };
+
+	for (size_t i = 0; i < own.pairs; i++) {
+		own.kv[2 * i] = plan->configs[i].name;
+		own.kv[2 * i + 1] = plan->configs[i].value;
+	}
+	own = rollback_merge_settings(x, present, own);
+	plan->configs = control_alloc(x, own.pairs, sizeof *plan->configs);
+	plan->configs_n = (int32_t)own.pairs;
+	for (size_t i = 0; i < own.pairs; i++) {
+		plan->configs[i].name = own.kv[2 * i];
+		plan->configs[i].value = own.kv[2 * i + 1];
+	}
+}
+
 void control_create_beside(struct control *x, struct str final_name, struct create_topics_request_creatable_topic plan,
 			   struct create_topics_response *ret)
 {
@@ -35,6 +56,11 @@ void control_create_beside(struct control *x, struct str final_name, struct crea
 
 	x->final_name = final_name;
 	if (present && present->parts_n > 0) {
+		int32_t replicas = min(meta_replication_factor(&present->parts[0]), control_placeable(x));
+
+		merge_planned_settings(x, present, &plan);
+		plan.replication_factor = (int16_t)max(plan.replication_factor, replicas);
+		placed = plan;
 		placed.num_partitions = -1;
 		placed.replication_factor = -1;
 		placed.assignments_n = plan.num_partitions;
@@ -136,11 +162,6 @@ static void exchange_partition(struct control *x, const struct meta_topic *prese
 	put_partition(x, present, p, &successor);
 }
 
-struct own_settings {
-	struct str *kv;
-	uint32_t pairs;
-};
-
 static struct own_settings copy_settings(struct control *x, const struct meta_topic *t)
 {
 	const struct meta_conf *own = meta_conf(x->m, "topics", str_of(t->name));
@@ -152,41 +173,16 @@ static struct own_settings copy_settings(struct control *x, const struct meta_to
 	return copy;
 }
 
-/* With the topic's own value of that setting, or without any if it has the default. */
-static struct own_settings take_setting(struct control *x, struct own_settings from, const struct meta_topic *t,
-					const char *name)
-{
-	const char *value = meta_conf_get(x->m, "topics", str_of(t->name), name);
-	struct str *kv = control_alloc(x, 2 * (size_t)from.pairs + 2, sizeof *kv);
-	size_t n = 0;
-
-	for (size_t i = 0; i < 2 * (size_t)from.pairs; i += 2) {
-		if (str_is(from.kv[i], name))
-			continue;
-		kv[n++] = from.kv[i];
-		kv[n++] = from.kv[i + 1];
-	}
-	if (value) {
-		kv[n++] = str_of(name);
-		kv[n++] = str_of(value);
-	}
-	return (struct own_settings){ kv, (uint32_t)(n / 2) };
-}
-
 static void exchange_settings(struct control *x, const struct meta_topic *present, const struct meta_topic *restored)
 {
-	const struct image_conf now = meta_resolve_topic_conf(x->m, x->conf, x->node, present);
-	const struct image_conf then = meta_resolve_topic_conf(x->m, x->conf, x->node, restored);
 	const struct own_settings kept = copy_settings(x, present);
 	struct own_settings successor = { NULL, 0 };
 
 	successor.kv = control_renew_pause(x, restored, &successor.pairs);
 	if (!successor.kv)
 		successor = copy_settings(x, restored);
-	if (control_keeps_retention(now.retention_ms, then.retention_ms))
-		successor = take_setting(x, successor, present, "retention.ms");
-	if (control_keeps_retention(now.retention_bytes, then.retention_bytes))
-		successor = take_setting(x, successor, present, "retention.bytes");
+	/* The present topic's settings may have changed during the download. */
+	successor = rollback_merge_settings(x, present, successor);
 	control_put_conf(x, "topics", str_of(restored->name), kept.kv, kept.pairs);
 	control_put_conf(x, "topics", str_of(present->name), successor.kv, successor.pairs);
 }

@@ -15,16 +15,7 @@ struct str control_find_exchange_obstacle(struct control *x, const struct meta_t
  * A consumer's epoch would then no longer tell which of the two it has read (EPOCH-1), so they must not be exchanged.
  */
 bool control_has_overtaken(const struct meta_topic *present, const struct meta_topic *restored);
-/*
- * Whether the restored topic gets the present one's retention.ms or retention.bytes. Whoever rolls back bad records
- * does not mean to undo a longer retention too, and would notice that only when the records are gone.
- */
-static inline bool control_keeps_retention(int64_t present, int64_t restored)
-{
-	return restored >= 0 && (present < 0 || present > restored);
-}
-
-/* Each keeps its id, replicas, directory and other settings. The restored one is released to clients. */
+/* Each keeps its id, replicas and directory. The restored one is released to clients, with BACKUP-22's settings. */
 void control_exchange_topics(struct control *x, const struct restore_operation *op, const struct meta_topic *present,
 			     const struct meta_topic *restored);
 /* FLOOR-2: new leader epochs, with which the appends fail that workers had admitted before the topic was sealed. */

@@ -41,19 +41,6 @@ def obstacles(cluster, at):
     return [obstacle["kind"] for obstacle in as_json(cluster, *BACK, "--at", at, "--dry-run")["obstacles"]]
 
 
-def test_the_longer_retention_counts(tiered):
-    cluster = tiered(settings=FAST)
-    cluster.create_topic("orders", configs={"retention.ms": 3600000, "retention.bytes": 2000000000})
-    produce(cluster, "orders", [b"payload"])
-    wait_backed_up(cluster)
-    right = now()
-    cluster.moldau("configs", "set", "--topic", "orders", "retention.ms=31536000000", "retention.bytes=1000000000")
-    said = cluster.moldau(*BACK, "--at", right).stdout
-    assert "retention.bytes goes from 1000000000 back" in said and "retention.ms goes from" not in said
-    settings = cluster.moldau("configs", "describe", "--topic", "orders").stdout.split()
-    assert "31536000000" in settings and "2000000000" in settings, settings
-
-
 def test_the_present_topic_is_kept_without_the_bucket_and_with_its_positions(tiered):
     cluster, right, wrong = with_bad_record(tiered)
     cluster.moldau("topics", "add-partitions", "orders", "--partitions", "2")
