@@ -31,7 +31,7 @@
 #include "wire/kafka_gen.h"
 
 #define ACLS_VERSION 2
-#define EARLIER_POINTS 100
+#define EARLIER_POINTS 500		/* an hour in which changes of ACLs have caused a point every 7.5 s */
 #define EARLIER_MS 3600000
 #define DAMAGED_POINTS_MAX 10		/* that are passed over, from the newest on */
 #define NAMED_MAX 20			/* of the users, and of the ACLs */

@@ -44,6 +44,7 @@ static void on_changes(void *user, int64_t zxid, const struct q_change *v, uint3
 
 		if (meta_apply(m, &change) == OK)
 			m->zxid = zxid;
+		backup_note_change(t, change.path);
 	}
 	if (!m || m != t->catalog)
 		return;
@@ -105,7 +106,8 @@ void tier_catalog_open(struct tier *t)
 		.on_snapshot_begin = on_snapshot_begin, .on_snapshot_end = on_snapshot_end,
 	};
 	static const struct str prefixes[] = { STR(META_TIERS_PATH), STR("/config/topics"), STR(META_TIER_OWNER_PATH),
-					       STR(META_BACKUP_PATH), STR("/brokers"), STR(META_OPERATIONS_PATH) };
+					       STR(META_BACKUP_PATH), STR("/brokers"), STR(META_OPERATIONS_PATH),
+					       STR("/acls"), STR("/users") };
 	struct role_env *env = t->env;
 	char name[48], cluster_id[UUID_TEXT + 1];
 	struct text text = text_open(name, sizeof name);

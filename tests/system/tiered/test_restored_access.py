@@ -136,6 +136,32 @@ def test_an_earlier_point_brings_back_no_revoked_access(tiered, allows_everyone,
     assert own_acls(new, "pay") == ["User:leaked", "User:payroll"]
 
 
+def count_stored_access(cluster):
+    report = as_json(cluster, "restore", "--dry-run", *store_of(cluster), "--set", KEY)
+    return report["users"] + report["acls"]
+
+
+@pytest.mark.parametrize("revocation", [("users", "delete", "leaked"), ("acls", "remove", *ALLOW)], ids=["user", "ACL"])
+def test_a_revocation_reaches_the_backup_without_waiting_for_the_interval(tiered, revocation):
+    old = tiered(settings=FAST)
+    old.create_topic("salaries")
+    for user in "payroll", "leaked":
+        old.moldau("users", "set", user, stdin="first")
+    for acl in ALLOW, DENY:
+        old.moldau("acls", "add", *acl)
+    wait_backed_up(old)
+    old.moldau("configs", "set", "--broker-defaults", "backup.interval.ms=3600000")
+    wait_for("the long interval", lambda: as_json(old, "backup", "status")["interval_ms"] == 3600000)
+    before = count_stored_access(old)
+    old.moldau(*revocation)
+    wait_for("an early restore point", lambda: count_stored_access(old) == before - 1, 60)
+    destroy(old)
+    new = beside(tiered, old)
+    new.moldau("restore", "--force")
+    assert ("leaked" in restored_users(new)) == (revocation[0] != "users")
+    assert ("User:payroll" in own_acls(new, "salaries")) == (revocation[0] != "acls")
+
+
 def test_users_that_are_added_after_a_restore_are_not_revoked_ones(tiered):
     old, before = with_revocations(tiered, {})
     new = beside(tiered, old)

@@ -109,6 +109,7 @@ struct backup_manager {			/* this broker as the one that makes the points */
 	uint64_t began_us, took_us;	/* of the last round */
 	bool has_failed, is_eager, was_complete;
 	bool owes_last_point;		/* to a deleted topic */
+	bool owes_access;		/* a user or an ACL has changed since the last round began */
 	int64_t held_since_ms;		/* monotonic: the first round that held the offsets back, */
 	int64_t held_after;		/* after the complete round with this number */
 	int64_t leader_absent_ms;	/* monotonic: since when a deleted topic waits for its leader; 0: none does */
@@ -191,6 +192,8 @@ bool backup_find_topic(const struct tier *t, const struct backup_partition *p, s
 void backup_schedule(struct tier *t);
 /* A round may be able to go on. */
 void backup_wake(struct tier *t);
+/* For each change of a node in the quorum, before backup_wake(). */
+void backup_note_change(struct tier *t, struct str path);
 void backup_forget_store(struct tier *t);
 /* BACKUP-7, before the claim is committed. */
 void backup_note_take_over(struct tier *t, uint64_t claim);

@@ -1,9 +1,11 @@
 /* schedule.c - the partitions that this broker leads, and which jobs are due. See backup.h. */
+#include "base/minmax.h"
+#include "base/strings.h"
 #include "broker/problems.h"
 #include "broker/tier/backup/backup.h"
 
 #define UPKEEP_US 2000000		/* between two rounds that store no point */
-#define LAST_POINT_PAUSE_US 8000000
+#define URGENT_PAUSE_US 8000000
 #define SCRUBS_PER_SWEEP 20
 #define EAGER_SHARE 8			/* of the interval, after a round that lacked a partition */
 
@@ -392,12 +394,14 @@ static uint64_t pause_between_rounds_us(const struct tier *t)
 		return 0;
 	if (meta_backup_decode(node, &wire_backup_wish, NULL, &request) && request.after >= m->own_number)
 		return 0;
-	/* Nobody can create or restore that topic meanwhile, however long the interval is. */
-	if (m->owes_last_point && interval_us / EAGER_SHARE > LAST_POINT_PAUSE_US)
-		return m->took_us + LAST_POINT_PAUSE_US;
+	/* A deleted topic cannot be restored meanwhile, and revoked access can, however long the interval is. */
+	if ((m->owes_last_point || m->owes_access) && interval_us / EAGER_SHARE > URGENT_PAUSE_US)
+		return m->took_us + URGENT_PAUSE_US;
 	if (m->is_eager)
 		return m->took_us + interval_us / EAGER_SHARE;
-	return m->took_us < interval_us / 4 ? interval_us - 2 * m->took_us : interval_us / 2;
+	uint64_t usual_us = m->took_us < interval_us / 4 ? interval_us - 2 * m->took_us : interval_us / 2;
+
+	return m->owes_access ? min(usual_us, m->took_us + interval_us / EAGER_SHARE) : usual_us;
 }
 
 static void start_round(struct tier *t)
@@ -414,6 +418,7 @@ static void start_round(struct tier *t)
 	    (!backup_uses_store(t) && meta_backup_list(t->catalog, BACKUP_PROGRESS).n == 0))
 		return;
 	m->began_us = tier_now_us(t);
+	m->owes_access = false;
 	t->backups->is_listed = false;
 	start_cluster_job(t, &m->runner, &backup_round_job);
 }
@@ -448,6 +453,16 @@ static void on_soon(struct loop_timer *timer)
 		return;
 	backup_follow_round(t);
 	start_round(t);
+}
+
+/*
+ * BACKUP-23: a restore gives back the access that the newest point has. Additions count too, since a Deny ACL, or the
+ * first ACL of a resource that was open to all, also takes access away.
+ */
+void backup_note_change(struct tier *t, struct str path)
+{
+	if (t->backups && (str_has_prefix(path, STR("/acls/")) || str_has_prefix(path, STR("/users/"))))
+		t->backups->manager.owes_access = true;
 }
 
 void backup_wake(struct tier *t)
