@@ -158,11 +158,6 @@ static bool covers_a_topic(const struct task *t, struct str prefix)
 	return false;
 }
 
-static bool is_wildcard(const acl_resource *resource)
-{
-	return resource->pattern_type == ACL_LITERAL && str_is(resource->resource_name, "*");
-}
-
 static bool concerns_mirror(const struct task *t, const acl_resource *resource)
 {
 	struct str prefix;
@@ -181,6 +176,13 @@ static struct str describe_acl(struct task *t, const acl_entry *acl)
 	return task_text(t, "%s %s on %s %.*s%s", acl->permission_type == ACL_DENY ? "Deny" : "Allow",
 			 acl_operation_name(acl->operation), acl_resource_name(acl->resource_type),
 			 SHOWN(acl->resource_name), acl->resource_pattern_type == ACL_PREFIXED ? "*" : "");
+}
+
+struct str access_describe_acl(struct task *t, const acl_resource *resource, int32_t index)
+{
+	acl_entry acl = make_acl(resource, index);
+
+	return describe_acl(t, &acl);
 }
 
 static bool is_here(struct task *t, const acl_entry *acl)
@@ -226,9 +228,11 @@ static void add_acl(struct task *t, const acl_resource *resource, int32_t index)
 		return;
 	}
 	if (acl.resource_type == ACL_TOPIC && prefix.len > 0) {
+		bool is_wildcard = acls_is_wildcard(resource);
+
 		acl.resource_name = task_text(t, "%.*s%.*s", prefix.len, prefix.p,
-					      is_wildcard(resource) ? 0 : acl.resource_name.len, acl.resource_name.p);
-		acl.resource_pattern_type = (int8_t)(is_wildcard(resource) ? ACL_PREFIXED : acl.resource_pattern_type);
+					      is_wildcard ? 0 : acl.resource_name.len, acl.resource_name.p);
+		acl.resource_pattern_type = (int8_t)(is_wildcard ? ACL_PREFIXED : acl.resource_pattern_type);
 	}
 	if (!acls_is_fence(resource, index)) {
 		t->access->acls.creations[t->access->acls.creations_n++] = acl;
@@ -368,6 +372,13 @@ static bool was_applied(const struct task *t, struct str key)
 	int32_t at = lower_bound(i, d->applied_access_n, d->applied_access[i] < checksum);
 
 	return at < d->applied_access_n && d->applied_access[at] == checksum;
+}
+
+bool access_was_applied(struct task *t, const acl_resource *resource, int32_t index)
+{
+	acl_entry acl = make_acl(resource, index);
+
+	return was_applied(t, make_acl_key(t, &acl));
 }
 
 static bool was_revoked(struct task *t, const acl_entry *acl)
@@ -616,7 +627,9 @@ static void check_acls(struct task *t, enum item_state if_missing)
 		return;
 	}
 	if (a->source.acls && a->here.acls)
-		permissions_compare(t, a->source.acls, a->here.acls);
+		permissions_compare(t, a->source.acls, a->source.users, a->here.acls);
+	if (a->source.lacks_acls && a->here.acls)
+		permissions_judge_open_source(t);
 	for (int32_t i = 0; a->here.acls && i < a->here.acls->resources_n; i++)
 		check_placeholder(t, &a->here.acls->resources[i]);
 	for (int32_t i = 0; i < a->acls.creations_n; i++) {

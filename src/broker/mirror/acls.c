@@ -44,9 +44,14 @@ static bool wants_acls(const struct task_topic *topic)
 	return topic->source_partitions_n > 0 && (topic_is_new(topic) || topic_is_copied(topic));
 }
 
+bool acls_is_wildcard(const acl_resource *resource)
+{
+	return resource->pattern_type == ACL_LITERAL && str_is(resource->resource_name, "*");
+}
+
 bool acls_find_prefix(const acl_resource *resource, struct str *ret)
 {
-	bool is_wildcard = resource->pattern_type == ACL_LITERAL && str_is(resource->resource_name, "*");
+	bool is_wildcard = acls_is_wildcard(resource);
 
 	*ret = is_wildcard ? STR("") : resource->resource_name;
 	return is_wildcard || resource->pattern_type != ACL_LITERAL;

@@ -290,6 +290,7 @@ void adoption_adopt_topics(struct task *t);
 
 #define ACLS_PLACEHOLDER "User:moldau-mirror-placeholder"
 
+bool acls_is_wildcard(const acl_resource *resource);
 /* False: the resource is a single name. The wildcard has the empty prefix. */
 bool acls_find_prefix(const acl_resource *resource, struct str *ret);
 /* A Deny of Write for everyone, with which the manual keeps producers from the source during the move. */
@@ -311,6 +312,10 @@ void access_check(struct task *t);
 void access_read_before_promotion(struct task *t);
 void access_apply(struct task *t);
 void access_remember_applied(struct task *t);
+
+/* Not steps. The second tells whether a promotion has created this ACL here. */
+struct str access_describe_acl(struct task *t, const acl_resource *resource, int32_t index);
+bool access_was_applied(struct task *t, const acl_resource *resource, int32_t index);
 
 /* ---- offsets.c: steps that copy committed offsets ---- */
 

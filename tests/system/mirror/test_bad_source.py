@@ -28,6 +28,7 @@ from harness.mirror.scripted_source import CONTROL, TRANSACTIONAL, ScriptedSourc
 from harness.txnwire import crc32c
 
 OLD_MESSAGE = struct.pack(">qiIbbii", 2, 15, 0, 0, 0, -1, 1) + b"v"
+NO_AUTHORIZER = "--accept", "broker_setting:authorizer.class.name"
 
 
 @pytest.fixture(scope="module")
@@ -99,7 +100,7 @@ def test_a_new_process_notices_that_the_source_has_diverged(source, target, mirr
     mirror.wait_failed(source.topic, "diverged")
     wait_for("its lag is still known", lambda: mirror.partition(source.topic)["source_end"] == 3)
     assert values(target, source.topic) == [b"first", b"second"]
-    refused = mirror.command("promote", "--timeout", "1", check=False)
+    refused = mirror.command("promote", *NO_AUTHORIZER, "--timeout", "1", check=False)
     assert refused.returncode == 1 and "diverged" in refused.stderr
     mirror.command("promote", "--force")
     fill(target, source.topic, [b"ours"])
@@ -159,12 +160,12 @@ def test_a_copied_tombstone_leaves_its_deadline_at_the_source(source, target, mi
     start(mirror, source)
     covered = batches(target, source.topic)[2]
     assert covered[5:] == bytes(2) + source.log[2][23:] and covered[1:5] == struct.pack(">I", crc32c(covered[5:]))
-    assert json.loads(mirror.command("verify", "--output", "json").stdout)["partitions"][0]["state"] == "equal"
+    assert mirror.json("verify", *NO_AUTHORIZER)["partitions"][0]["state"] == "equal"
 
     # A replica of the source that has not compacted yet has the batch as it was produced. That is no divergence.
     produced = covered[5:11] + struct.pack(">q", struct.unpack_from(">q", covered, 11)[0] - 1) + covered[19:]
     source.log[2] = source.log[2][:17] + struct.pack(">I", crc32c(produced)) + produced
-    assert json.loads(mirror.command("verify", "--output", "json").stdout)["partitions"][0]["state"] == "equal"
+    assert mirror.json("verify", *NO_AUTHORIZER)["partitions"][0]["state"] == "equal"
 
 
 def test_a_frozen_source_delays_no_deletion(source, target, mirror):
@@ -182,7 +183,7 @@ def test_a_promotion_waits_for_a_transaction_that_the_source_may_be_committing(s
         assert c.call("PromoteMirror", 0, name=mirror.name)["error_code"] == 0
     wait_for("the reason is shown", lambda: "open transaction" in (mirror.topic(source.topic)["reason"] or ""))
     source.log[3] = batch(3, [record(0, bytes(6), key=b"\0\0\0\1")], attributes=TRANSACTIONAL | CONTROL, producer=7)
-    mirror.command("promote")
+    mirror.command("promote", *NO_AUTHORIZER)
     assert values(target, source.topic) == [b"first", b"second", b"committed"]
 
 
@@ -284,7 +285,7 @@ def test_no_promotion_on_the_word_of_a_leader_that_another_broker_knows_to_be_de
         brokers = [{"node_id": i + 1, "host": "127.0.0.1", "port": s.port} for i, s in enumerate((source, successor))]
         for s in source, successor:
             s.on_metadata = lambda request, tell=s.on_metadata: {**tell(request), "brokers": brokers}
-        refused = mirror.command("promote", "--timeout", "2", check=False)
+        refused = mirror.command("promote", *NO_AUTHORIZER, "--timeout", "2", check=False)
         assert refused.returncode == 1 and mirror.topic(source.topic)["state"] != "promoted"
 
 

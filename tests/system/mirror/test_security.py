@@ -9,7 +9,7 @@ from harness.authorization_table import USERS
 from harness.cluster import BUILD, run, wait_for
 from harness.kafka_schema import Connection
 from harness.mirror.mirrors import Mirror, source_config, unique
-from harness.mirror.scripted_source import ScriptedSource
+from harness.mirror.scripted_source import TOPIC, ScriptedSource
 from harness.replicated import ReplicatedCluster
 
 PASSWORD, KEY_SECRET = "the-password-at-the-source", "the-secret-of-the-access-key"
@@ -287,6 +287,44 @@ def test_a_source_neither_opens_its_topics_nor_closes_ours(open_target):
                 assert (item in refusal) == (topic == "hidden"), (topic, refusal)
     assert [topic for topic in ("ours", "guarded", "closed", "hidden", "open") if authorization_error(topic) == 0] == \
         ["ours", "open"]
+
+
+def find_broker_settings(mirror):
+    findings = json.loads(mirror.command("verify", "--output", "json", check=False).stdout)["findings"]
+    return [(f["severity"], f["name"], f["message"].split()[0]) for f in findings if f["kind"] == "broker_setting"]
+
+
+@pytest.mark.parametrize("has_authorizer, setting, expected", [
+    (True, None, []),
+    (True, {"value": None}, []),
+    (True, {"value": "User:admin;"}, []),
+    (True, {"value": "User:admin; User:etl"}, [("different", "super.users", "User:etl")]),
+    (True, {"value": None, "is_sensitive": True}, [("unknown", "super.users", "The")]),     # as Apache Kafka lists it
+    (False, {"value": None, "is_sensitive": True}, [("different", "authorizer.class.name", "The")]),
+])
+def test_clients_that_need_no_acl_at_the_source_are_reported(target, has_authorizer, setting, expected):
+    mirror = Mirror(target, unique("m"))
+    with contextlib.closing(ScriptedSource(mirror.name)) as source:
+        describe = source.on_describeconfigs
+
+        def describe_with_super_users(request):
+            response = describe(request)
+            if setting and request["resources"][0]["resource_type"] != TOPIC:
+                response["results"][0]["configs"].append({"name": "super.users", **setting})
+            return response
+        source.on_describeconfigs = describe_with_super_users
+        if has_authorizer:
+            source.on_describeacls = lambda _: {}
+        mirror.create(source)
+        assert find_broker_settings(mirror) == expected
+        mirror.command("delete")
+
+
+def test_a_cluster_that_is_open_takes_the_clients_of_a_source_without_an_authorizer(open_target):
+    with contextlib.closing(ScriptedSource("orders")) as source:
+        mirror = Mirror(open_target, "orders")
+        mirror.create(source)
+        mirror.command("promote")
 
 
 def test_mirrors_need_a_permission_of_their_own(target):

@@ -154,3 +154,73 @@ def test_an_acl_of_several_topics_that_the_source_revokes_after_a_first_promotio
     assert severity == "different" and f"exists only in this cluster, and applies to {later}." in message
     target.moldau("acls", "remove", *acl, "--yes")
     assert find() == []
+
+
+def grant(user, operation, *resource):
+    return "--allow-principal", f"User:{user}", "--operation", operation, *resource
+
+
+def find_surplus_acls(mirror):
+    """Of the principals that begin with the mirror's name, since the tests share the clusters."""
+    findings = json.loads(mirror.command("verify", "--output", "json", check=False).stdout)["findings"]
+    prefix = f"User:{mirror.name}-"
+    return {f["name"].removeprefix(prefix) for f in findings if f["name"].startswith(prefix) and
+            f["severity"] == "different" and "exists only in this cluster" in f["message"]}
+
+
+def test_any_acl_that_the_source_revokes_after_a_first_promotion_is_reported(source, target, mirror):
+    name, later = mirror.name, f"{mirror.name}-later"
+    rights = {"group": ("Read", "--group", name), "prefix": ("Read", "--group", f"{name}*"),
+              "wildcard": ("Read", "--group", "*"), "id": ("Write", "--transactional-id", name),
+              "cluster": ("IdempotentWrite", "--cluster-resource")}
+    acls = [grant(f"{name}-{user}", *right) for user, right in rights.items()]
+    source.create_topic(later)
+    for acl in acls:
+        source.moldau("acls", "add", *acl)
+    mirror.command("alter", "--copy-access")
+    mirror.wait_copied(later, 0)
+    mirror.command("promote", name, "--accept", "quota")
+    assert find_surplus_acls(mirror) == set()
+    for acl in acls:
+        source.moldau("acls", "remove", *acl, "--yes")
+    assert find_surplus_acls(mirror) == set(rights)
+    refused = mirror.command("promote", check=False)
+    assert refused.returncode == 1 and f"error: acl:User:{name}-id: Allow Write on Transactional" in refused.stderr
+    for acl in acls:
+        target.moldau("acls", "remove", *acl, "--yes")
+    mirror.command("promote")
+
+
+def test_an_acl_that_was_added_by_hand_is_reported_only_if_it_concerns_the_source(source, target, mirror):
+    name = mirror.name
+
+    def add(cluster, user, *right):
+        cluster.moldau("acls", "add", *grant(f"{name}-{user}", *right))
+
+    source.moldau("produce", name, stdin="one\n")
+    source.moldau("consume", name, "--group", f"{name}-billing", "--from-beginning", "--count", "1")
+    source.moldau("users", "set", f"{name}-operator", stdin="a-password")
+    for user in "app", "tester", "writer", "reader":
+        add(source, user, "Read", "--topic", name)
+    add(source, "app", "All", "--group", f"{name}*")
+    add(source, "app", "Write", "--transactional-id", name)
+    for user, *right in (
+        ("app", "Read", "--group", f"{name}-billing"),      # which follows from the source's prefix
+        ("app", "Write", "--transactional-id", name),
+        ("tester", "Read", "--group", f"{name}-test"),
+        ("operator", "Write", "--cluster-resource"),
+        ("team", "Read", "--group", "*"),
+        ("team", "Read", "--group", "team*"),
+        ("team", "Write", "--transactional-id", "team"),
+        ("team", "Alter", "--cluster-resource"),
+    ):
+        add(target, user, *right)
+    assert find_surplus_acls(mirror) == set()
+    revoked = {"gone": ("Read", "--group", f"{name}-billing"), "gone-prefix": ("Read", "--group", f"{name}-b*"),
+               "gone-id": ("Write", "--transactional-id", name), "writer": ("Write", "--transactional-id", "other"),
+               "reader": ("Read", "--group", "*"), "operator": ("Alter", "--cluster-resource")}
+    for user, right in revoked.items():
+        add(target, user, *right)
+    assert find_surplus_acls(mirror) == set(revoked)
+    mirror.command("promote", "--force")
+    assert find_surplus_acls(mirror) == set()

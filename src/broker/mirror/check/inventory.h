@@ -178,9 +178,12 @@ void inventory_list_uncopied(struct task *t);
 
 /* ---- permissions.c: for access_check(), after the brokers' settings were read ---- */
 
-/* For two clusters that enforce ACLs. */
+/* For two clusters that enforce ACLs. source_users may be NULL. */
 void permissions_compare(struct task *t, const struct describe_acls_response *source,
+			 const struct describe_user_scram_credentials_response *source_users,
 			 const struct describe_acls_response *here);
+/* For a source without an authorizer, if this cluster has one. */
+void permissions_judge_open_source(struct task *t);
 /* For a topic whose only ACL after the promotion would be the placeholder. */
 void permissions_judge_placeholder(struct task *t, const struct task_topic *topic);
 
