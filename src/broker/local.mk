@@ -132,7 +132,7 @@ src_broker_libmirror_a_SOURCES = %D%/mirror/mirror.h %D%/mirror/process.c %D%/mi
 	%D%/mirror/check/inventory.c %D%/mirror/check/inventory.h %D%/mirror/check/settings.c \
 	%D%/mirror/check/broker_settings.c %D%/mirror/check/uncopied.c %D%/mirror/group_settings.c %D%/own_request.h \
 	%D%/mirror/compare.c %D%/mirror/compare.h %D%/mirror/check/verify.c %D%/mirror/adoption.c %D%/mirror/rejoin.c \
-	%D%/mirror/check/permissions.c %D%/mirror/check/users.c
+	%D%/mirror/check/permissions.c %D%/mirror/check/users.c %D%/mirror/check/last_offsets.c
 sbin_PROGRAMS += moldau-broker
 moldau_broker_SOURCES = %D%/main.c
 moldau_broker_SOURCES += %D%/main_preflight.c %D%/main_resolve.c %D%/main_resolve.h

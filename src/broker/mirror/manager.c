@@ -405,6 +405,8 @@ static task_step *const survey_steps[] = {
 	group_settings_list,
 	group_settings_copy,
 	offsets_copy,
+	promotion_judge_offsets,
+	last_offsets_store,
 	promotion_stop_topics,
 	survey_finish_selection,
 	NULL,

@@ -124,11 +124,21 @@ static bool is_valid_name(struct str name)
 	return name.len > 0 && name.len <= GROUP_NAME_MAX && !memchr(name.p, 0, (size_t)name.len);
 }
 
+static bool is_share_group(const struct list_groups_response_listed_group *listed)
+{
+	return str_is(listed->protocol_type, "share");
+}
+
+static bool has_members(const struct list_groups_response_listed_group *listed)
+{
+	return listed->group_state.len > 0 && !str_is(listed->group_state, "Empty") &&
+	       !str_is(listed->group_state, "Dead");
+}
+
 static void take_group(struct task *t, const struct list_groups_response_listed_group *listed, int32_t broker)
 {
 	const struct definition *d = t->definition;
 	struct str name = listed->group_id;
-	bool is_share_group = str_is(listed->protocol_type, "share");
 
 	if (!is_valid_name(name)) {
 		if (selection_has(&d->groups, name))
@@ -138,7 +148,7 @@ static void take_group(struct task *t, const struct list_groups_response_listed_
 				      GROUP_NAME_MAX);
 		return;
 	}
-	if (!has_offsets(listed->protocol_type) && !is_share_group) {
+	if (!has_offsets(listed->protocol_type) && !is_share_group(listed)) {
 		inventory_add(t, ITEM_GROUP, ITEM_EQUAL, name,
 			      "This type of group commits no offsets. Its members create it again when they connect "
 			      "here.");
@@ -158,9 +168,8 @@ static void take_group(struct task *t, const struct list_groups_response_listed_
 		return;
 	group->is_listed = true;
 	group->is_selected = is_selected && d->stored.copy_offsets;
-	group->has_members = listed->group_state.len > 0 && !str_is(listed->group_state, "Empty") &&
-			     !str_is(listed->group_state, "Dead");
-	group->is_share_group = is_share_group;
+	group->has_members = has_members(listed);
+	group->is_share_group = is_share_group(listed);
 	group->is_streams_group = str_is(listed->protocol_type, "streams");
 	group->at_source.node = broker;
 }
@@ -201,10 +210,15 @@ void offsets_list_groups(struct task *t)
 			.message = &all, .retry_ms = 1, .on_result = on_groups });
 }
 
-/* A copy has no protocol type until it gets a member. */
+/* The copy of a consumer group has no protocol type until it gets a member. That of a share group has one at once. */
+static bool may_be_copy(const struct list_groups_response_listed_group *listed)
+{
+	return listed->protocol_type.len == 0 || (is_share_group(listed) && !has_members(listed));
+}
+
 static bool may_be_leftover(const struct task *t, const struct list_groups_response_listed_group *listed)
 {
-	if (listed->protocol_type.len > 0 || t->offsets.lacks_groups || t->groups.n == GROUPS_MAX)
+	if (!may_be_copy(listed) || t->offsets.lacks_groups || t->groups.n == GROUPS_MAX)
 		return false;
 	return t->definition->stored.copy_offsets && is_valid_name(listed->group_id) &&
 	       selection_has(&t->definition->groups, listed->group_id);
@@ -213,10 +227,13 @@ static bool may_be_leftover(const struct task *t, const struct list_groups_respo
 static void take_local_group(struct task *t, const struct list_groups_response_listed_group *listed)
 {
 	struct task_group *group = offsets_find_group(t, listed->group_id);
+	/* Without detect_groups, the table keeps a group that the source has deleted, and does not know its type. */
+	bool is_missed = !group || (!group->is_listed && is_share_group(listed));
 
-	if (!group && t->check.is_running && may_be_leftover(t, listed)) {
-		group = add_group(t, listed->group_id);
+	if (is_missed && t->check.is_running && may_be_leftover(t, listed)) {
+		group = group ? group : add_group(t, listed->group_id);
 		group->is_only_here = true;
+		group->is_share_group = is_share_group(listed);
 	}
 	if (!group)
 		return;
@@ -346,9 +363,9 @@ static uint32_t checksum_of(const struct task_topic *topic, const committed_part
 }
 
 /* NULL: the group's offsets in it are not copied. */
-static const struct task_topic *find_topic(struct task *t, struct str source_name)
+static struct task_topic *find_topic(struct task *t, struct str source_name)
 {
-	const struct task_topic *topic = topics_find(t, source_name);
+	struct task_topic *topic = topics_find(t, source_name);
 
 	return topic && topic_is_copied(topic) && topic->source_partitions_n > 0 && !t->check.is_running ? topic : NULL;
 }
@@ -420,7 +437,7 @@ static bool is_due(struct task *t, struct group_commit *commit)
 static void add_offsets(struct task *t, struct group_commit *commit,
 			const struct offset_fetch_response_offset_fetch_response_topic *found)
 {
-	const struct task_topic *topic = find_topic(t, found->name);
+	struct task_topic *topic = find_topic(t, found->name);
 	const struct task_topic *compared = find_compared_topic(t, commit, found->name);
 
 	for (int32_t i = 0; compared && i < found->partitions_n; i++)
@@ -439,6 +456,7 @@ static void add_offsets(struct task *t, struct group_commit *commit,
 			t->offsets.has_failed = true;
 		if (p->error_code != KAFKA_NONE || offset < 0)
 			continue;
+		last_offsets_add(t, topic, commit->group, p->partition_index, p->committed_offset);
 		partitions[n] = (committed_partition){
 			.partition_index = p->partition_index, .committed_offset = offset,
 			.committed_leader_epoch = MIRRORED_OFFSET_EPOCH, .commit_timestamp = -1,
@@ -535,7 +553,7 @@ static void on_share_committed(struct task *t, void *ctx, const struct kafka_res
 
 static void add_share_offsets(struct task *t, struct group_commit *commit, const described_share_topic *found)
 {
-	const struct task_topic *topic = find_topic(t, found->topic_name);
+	struct task_topic *topic = find_topic(t, found->topic_name);
 	const struct task_topic *compared = find_compared_topic(t, commit, found->topic_name);
 
 	for (int32_t i = 0; compared && i < found->partitions_n; i++)
@@ -557,6 +575,7 @@ static void add_share_offsets(struct task *t, struct group_commit *commit, const
 			t->offsets.has_failed = true;
 		if (found->partitions[i].error_code != KAFKA_NONE || offset < 0)
 			continue;
+		last_offsets_add(t, topic, commit->group, index, found->partitions[i].start_offset);
 		wanted.partitions[wanted.partitions_n].partition_index = index;
 		wanted.partitions[wanted.partitions_n++].start_offset = offset;
 		commit->checksum += checksum_of(topic, &(committed_partition){

@@ -128,15 +128,19 @@ void promotion_confirm_leaders(struct task *t)
 			.version_min = SOURCE_METADATA_VERSION_MIN, .message = request, .on_result = on_leaders });
 }
 
+void promotion_judge_offsets(struct task *t)
+{
+	if (t->offsets.is_final && (t->offsets.lacks_groups || t->offsets.has_failed))
+		hold_ready_topics(t, STR("The offsets of some groups have not been copied yet."));
+	if (t->offsets.is_final && t->offsets.refusal.len > 0)
+		hold_ready_topics(t, t->offsets.refusal);
+}
+
 void promotion_stop_topics(struct task *t)
 {
 	struct mirror_definition next = t->definition->stored;
 	bool stops_all = next.state == MIRROR_PROMOTING;
 
-	if (t->offsets.is_final && (t->offsets.lacks_groups || t->offsets.has_failed))
-		hold_ready_topics(t, STR("The offsets of some groups have not been copied yet."));
-	if (t->offsets.is_final && t->offsets.refusal.len > 0)
-		hold_ready_topics(t, t->offsets.refusal);
 	if (!t->offsets.is_final)
 		return;
 	struct update_mirror_request *update = update_new(t, t->topics_n);

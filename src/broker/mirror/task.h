@@ -76,6 +76,8 @@ struct task_topic {			/* one that the mirror has here, or selects at the source 
 	bool has_source_acls, has_copied_acls;
 	int32_t *acl_checksums;		/* of the ACLs that it gets from the source */
 	int32_t acls_n;
+	int32_t *last_offsets;		/* check/last_offsets.c */
+	int32_t last_offsets_n, last_offsets_capacity;
 	struct str conflict;		/* null, or why it is not created here */
 	bool is_delayed;		/* that reason will pass */
 	struct existing_topic existing;
@@ -338,11 +340,12 @@ bool offsets_group_has_moved(const struct task *t, struct str name);
 void group_settings_list(struct task *t);
 void group_settings_copy(struct task *t);
 
-/* ---- promotion.c: steps, in this order, with offsets_copy() before the last ---- */
+/* ---- promotion.c: steps, in this order, with offsets_copy() before the last two ---- */
 
 void promotion_read_ends(struct task *t);
 void promotion_judge(struct task *t);
 void promotion_confirm_leaders(struct task *t);
+void promotion_judge_offsets(struct task *t);
 void promotion_stop_topics(struct task *t);
 /* Not a step: has all topics that wait for their promotion copied on. False: nothing waits. */
 bool promotion_end(struct task *t, enum promotion_end why);

@@ -353,14 +353,18 @@ static bool approve_truncations(const wanted_topic *wanted, struct mirror_topic_
 /* Returns whether the record has changed. */
 static bool take_notes(const wanted_topic *wanted, struct mirror_topic_record *record)
 {
-	bool changes = wanted->has_copied_acls || (wanted->has_failed && !record->has_failed);
+	bool changes = wanted->has_failed && !record->has_failed;
 
 	record->has_failed |= wanted->has_failed;
 	if (wanted->has_copied_acls) {
 		record->copied_acls = wanted->copied_acls;
 		record->copied_acls_n = wanted->copied_acls_n;
 	}
-	return changes;
+	if (wanted->has_last_offsets) {
+		record->last_offsets = wanted->last_offsets;
+		record->last_offsets_n = wanted->last_offsets_n;
+	}
+	return changes || wanted->has_copied_acls || wanted->has_last_offsets;
 }
 
 static void update_record(struct control *x, const struct meta_topic *t, const wanted_topic *wanted,

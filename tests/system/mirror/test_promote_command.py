@@ -12,6 +12,7 @@ from harness.kafka_schema import Connection
 from harness.logins import librdkafka
 from harness.mirror.mirrors import (
     GAP,
+    SMALL_INTERNAL_TOPICS,
     Mirror,
     call_coordinator,
     commit,
@@ -20,6 +21,7 @@ from harness.mirror.mirrors import (
     fill,
     read_committed,
     serve_broker,
+    source_on_the_wire,
     unique,
     wait_committed,
 )
@@ -48,6 +50,23 @@ def add_topic(cluster, name):
     cluster.create_topic(name)
     fill(cluster, name, VALUES)
     return name
+
+
+def set_start_offset(cluster, group, topic, offset):
+    altered = call_coordinator(cluster, group, "AlterShareGroupOffsets", 0, topics=[
+        {"topic_name": topic, "partitions": [{"partition_index": 0, "start_offset": offset}]}])
+    assert txnwire.first_error(altered) == 0
+
+
+def read_start_offsets(cluster, group):
+    with Connection(cluster.bootstrap) as c:
+        found, = c.call("DescribeShareGroupOffsets", 0, groups=[{"group_id": group, "topics": None}])["groups"]
+    return [partition["start_offset"] for topic in found["topics"] for partition in topic["partitions"]]
+
+
+def find_groups(mirror):
+    findings = json.loads(mirror.command("verify", "--output", "json", check=False).stdout)["findings"]
+    return {f["name"]: f["severity"] for f in findings if f["kind"] == "group"}
 
 
 def test_a_mirror_without_topics_is_not_promoted(source, mirror):
@@ -201,16 +220,47 @@ def test_a_forced_promotion_shows_the_last_known_lag_and_gives_out_no_offset_of_
 
 def test_a_share_group_goes_on_at_its_start_offset(source, target, mirror):
     topic = add_topic(source, mirror.name)
-    altered = call_coordinator(source, topic, "AlterShareGroupOffsets", 0, topics=[
-        {"topic_name": topic, "partitions": [{"partition_index": 0, "start_offset": 4}]}])
-    assert txnwire.first_error(altered) == 0
+    set_start_offset(source, topic, topic, 4)
     mirror.create(source)
     lines = mirror.command("promote").stderr.splitlines()
     expected = "The topic was written to", "the others lag by", "password:admin"
     assert all(any(text in line for text in expected) for line in lines), lines
+    assert read_start_offsets(target, topic) == [4]
+
+
+@pytest.mark.parametrize("detects_groups", [True, False])
+def test_a_share_group_that_the_source_deletes_or_rewinds_is_named(source, target, mirror, detects_groups):
+    topic, own = add_topic(source, mirror.name), add_topic(target, unique("own"))
+    groups = deleted, rewound, moved = [f"{topic}-{name}" for name in "abc"]
+    for group in groups:
+        set_start_offset(source, group, topic, 5)
+    set_start_offset(target, f"{topic}-own", own, 5)
     with Connection(target.bootstrap) as c:
-        found = c.call("DescribeShareGroupOffsets", 0, groups=[{"group_id": topic, "topics": None}])
-    assert found["groups"][0]["topics"][0]["partitions"][0]["start_offset"] == 4
+        created = c.call("CreateMirror", 0, name=mirror.name, source=source_on_the_wire(source), include_topics=[topic],
+                         include_groups=[f"{topic}.*"], detect_groups=detects_groups)
+    assert created["error_code"] == 0, created
+    wait_for("they are copied", lambda: all(read_start_offsets(target, group) == [5] for group in groups), 60)
+    assert find_groups(mirror) == {}
+    source.moldau("groups", "delete", deleted)
+    assert find_groups(mirror) == {deleted: "unknown"}
+    assert f"error: group:{deleted}: Only this cluster has" in mirror.command("promote", check=False).stderr
+    target.moldau("groups", "delete", deleted)
+    mirror.command("promote")
+    set_start_offset(target, moved, topic, 8)
+    set_start_offset(source, rewound, topic, 3)
+    assert find_groups(mirror) == {rewound: "unknown"}
+
+
+def test_a_share_group_is_named_if_the_target_serves_none(source, replicated):
+    mirror = Mirror(replicated(brokers=1, settings={**SMALL_INTERNAL_TOPICS, "kafka.version": "3.9"}), unique("m"))
+    topic = add_topic(source, mirror.name)
+    set_start_offset(source, topic, topic, 4)
+    mirror.create(source)
+    mirror.wait_copied(topic, 10)
+    assert find_groups(mirror) == {topic: "different"}
+    accepted = "--accept", "broker_setting"
+    assert f"error: group:{topic}: " in mirror.command("promote", *accepted, check=False).stderr
+    assert mirror.json("promote", *accepted, "--accept", f"group:{topic}")["state"] == "promoted"
 
 
 def test_a_producer_that_writes_seldom_is_named_before_and_after_the_promotion(source, target, mirror):
@@ -250,8 +300,7 @@ def test_a_producer_that_writes_seldom_is_named_before_and_after_the_promotion(s
 
 def test_a_group_that_the_source_deletes_or_rewinds_is_named_while_it_has_the_copied_offset(source, target, mirror):
     def find():
-        findings = json.loads(mirror.command("verify", "--output", "json", check=False).stdout)["findings"]
-        return {f["name"] for f in findings if f["kind"] == "group"}
+        return set(find_groups(mirror))
 
     topic, other = add_topic(source, mirror.name), add_topic(source, unique("other"))
     groups = deleted, emptied, rewound, moved, expired = [f"{topic}-{name}" for name in "abcde"]
@@ -276,3 +325,28 @@ def test_a_group_that_the_source_deletes_or_rewinds_is_named_while_it_has_the_co
     assert find() == {rewound}
     commit(target, rewound, topic, 3)
     assert find() == set()
+
+
+@pytest.mark.parametrize("is_whole", [True, False])
+def test_a_group_that_the_source_rewinds_after_it_has_committed_here_is_named(source, target, mirror, is_whole):
+    topic, later = add_topic(source, mirror.name), add_topic(source, f"{mirror.name}-later")
+    offsets = {f"{topic}-{name}": at for name, at in (("lagging", 5), ("rewound", 5), ("done", 10), ("replayed", 10))}
+    _, rewound, _, replayed = offsets
+    for group, offset in offsets.items():
+        commit(source, group, topic, offset)
+    commit(source, rewound, later, 1)
+    mirror.create(source)
+    mirror.command("promote", *([] if is_whole else [topic]))
+    fill(target, topic, VALUES)
+    for group in offsets:
+        commit(target, group, topic, 15)
+    assert find_groups(mirror) == {}
+    commit(source, rewound, topic, 3)
+    commit(source, replayed, topic, 5)      # where another group was at the promotion
+    fill(source, topic, [b"late"])          # so the group that was done lags there
+    assert find_groups(mirror) == {rewound: "unknown", replayed: "unknown"}
+    accepted = "--accept", "partition", "--accept", f"group:{replayed}"
+    refused = mirror.command("promote", *accepted, check=False)
+    assert refused.returncode == 1 and f"group:{rewound}: The group is at 3 in" in refused.stderr, refused
+    commit(target, rewound, topic, 3)
+    mirror.command("verify", *accepted)

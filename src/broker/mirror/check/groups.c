@@ -7,7 +7,7 @@
  *
  * An offset that is still the mirror's copy must equal the source's in any case. A copy stays when the source deletes
  * the group, and after a promotion it stays when the source rewinds the group. Either is done in order to read records
- * again, which the application would then skip here.
+ * again, which the application would then skip here. Once the group has committed here, last_offsets.c finds a rewind.
  */
 #include <stdlib.h>
 
@@ -37,6 +37,7 @@ struct group_comparison {
 	bool is_read;			/* the offsets here are known */
 	const struct position *differing;	/* NULL: none */
 	const struct position *skipping;	/* NULL, or one that is before the start of the copy */
+	const struct position *rewound;	/* NULL, or one that the source may have moved back since the promotion */
 	struct position surplus;	/* an offset that only this cluster has; without a topic: none */
 };
 
@@ -69,10 +70,15 @@ static int compare_positions(const void *a, const void *b)
 	return (x->partition > y->partition) - (x->partition < y->partition);
 }
 
-/* A group that the source lacks and that has committed here is this cluster's own, as is one for a test. */
+/*
+ * A group that the source lacks and that has committed here is this cluster's own, as is one for a test. A share
+ * group's start offset does not show who has set it.
+ */
 static bool is_surplus(const struct task *t, const struct group_comparison *c, const struct position *p)
 {
-	return p->here >= 0 && check_covers(t, p->topic) && (p->is_copy || !c->group->is_only_here);
+	bool is_own = c->group->is_only_here && !c->group->is_share_group && !p->is_copy;
+
+	return p->here >= 0 && check_covers(t, p->topic) && !is_own;
 }
 
 static void take_offset(struct task *t, struct group_comparison *c, struct str name, struct position local)
@@ -97,6 +103,18 @@ static int64_t count_skipped(const struct position *p)
 	return topic_is_copied(p->topic) ? partitions_count_older(p->topic, p->partition, p->source) : 0;
 }
 
+/* An offset that has expired at the source stands for the start of its log. */
+static bool is_further_here(const struct position *p)
+{
+	return p->here > max(p->source, p->topic->source_partitions[p->partition].start);
+}
+
+static bool may_be_rewound(const struct group_comparison *c, const struct position *p)
+{
+	return p->topic->state == MIRROR_TOPIC_PROMOTED && is_further_here(p) &&
+	       last_offsets_may_be_rewound(p->topic, c->group, p->partition, p->source);
+}
+
 /* Offsets outside the log are copied as its start or its end. count_skipped() tells whether that loses records. */
 static bool differs(const struct position *p)
 {
@@ -113,7 +131,7 @@ static bool differs(const struct position *p)
 		return true;
 
 	/* They were equal at the promotion. The application has read on since, unless the offset is still the copy. */
-	return p->is_copy && p->here > max(p->source, p->topic->source_partitions[p->partition].start);
+	return p->is_copy && is_further_here(p);
 }
 
 static struct str describe_difference(struct task *t, const struct group_comparison *c)
@@ -140,6 +158,8 @@ static void finish_comparison(struct task *t, struct group_comparison *c)
 			c->differing = p;
 		if (count_skipped(p) > 0)
 			c->skipping = p;
+		if (may_be_rewound(c, p))
+			c->rewound = p;
 	}
 	if (!t->check.is_running && c->differing && !inventory_is_named(t, ITEM_GROUP, name))
 		t->offsets.refusal = task_text(t, "The group %.*s has been used in this cluster. %s", SHOWN(name),
@@ -216,12 +236,18 @@ void groups_take_report(struct task *t)
 	}
 }
 
-static bool serves_streams_groups(const struct task *t)
+static bool has_feature(const struct task *t, enum feature feature)
 {
 	int release = kafka_release_parse(str_of(conf_str(t->process->env->conf, "kafka.version")));
-	int16_t lowered = image_limits(t->process->image).features.lowered[FEATURE_STREAMS];
+	int16_t lowered = image_limits(t->process->image).features.lowered[feature];
 
-	return feature_level(FEATURE_STREAMS, release, lowered) > 0;
+	return feature_level(feature, release, lowered) > 0;
+}
+
+/* Any other may be pending, and must not hide one that is not. */
+static bool has_lasting_difference(const struct group_comparison *c)
+{
+	return c->differing && c->differing->topic->state >= MIRROR_TOPIC_STOPPING;
 }
 
 static void add_difference(struct task *t, const struct task_group *group)
@@ -231,7 +257,7 @@ static void add_difference(struct task *t, const struct task_group *group)
 	struct str name = str_of(group->name);
 	const char *text = describe_difference(t, c).p;
 
-	if (c->differing->topic->state >= MIRROR_TOPIC_STOPPING)
+	if (has_lasting_difference(c))
 		inventory_add(t, ITEM_GROUP, state, name,
 			      "%s The topic is promoted, so its offsets are no longer copied. Stop the group's "
 			      "consumers at the source, and set the offsets here with `moldau groups reset`.",
@@ -259,6 +285,17 @@ static void add_skipping_group(struct task *t, const struct task_group *group)
 		      plural_ending(count_skipped(p)));
 }
 
+static void add_rewound_group(struct task *t, const struct task_group *group)
+{
+	const struct position *p = group->comparison->rewound;
+
+	inventory_add(t, ITEM_GROUP, ITEM_UNKNOWN, str_of(group->name),
+		      "The group is at %lld in %s-%d at the source, and at %lld here. The promotion did not see that "
+		      "offset at the source, so the group may have been rewound there since. If it has yet to read "
+		      "those records again, rewind it here with `moldau groups reset`. Otherwise accept the group.",
+		      (long long)p->source, p->topic->name.p, p->partition, (long long)p->here);
+}
+
 static void add_surplus_group(struct task *t, const struct task_group *group)
 {
 	const struct position *p = &group->comparison->surplus;
@@ -275,7 +312,13 @@ static void add_leftover_group(struct task *t, const struct task_group *group)
 	must(group->comparison != NULL);
 	const struct position *p = &group->comparison->surplus;
 
-	if (p->topic)
+	if (p->topic && group->is_share_group)
+		inventory_add(t, ITEM_GROUP, ITEM_UNKNOWN, str_of(group->name),
+			      "Only this cluster has the share group, and it starts at %lld in %s-%d. If it was "
+			      "deleted at the source or was a test, delete it here with `moldau groups delete`. "
+			      "Otherwise accept it.",
+			      (long long)p->here, p->topic->name.p, p->partition);
+	else if (p->topic)
 		inventory_add(t, ITEM_GROUP, ITEM_DIFFERENT, str_of(group->name),
 			      "The source no longer has the group, but its consumers would continue at the copied "
 			      "offset %lld in %s-%d here. Delete the group here with `moldau groups delete`.",
@@ -302,15 +345,21 @@ static void add_group(struct task *t, const struct task_group *group)
 	else if (has_no_offsets(group->comparison))
 		inventory_add(t, ITEM_GROUP, ITEM_EXCLUDED, name,
 			      "The group has no committed offsets in these topics.");
-	else if (group->is_streams_group && !serves_streams_groups(t))
+	else if (group->is_streams_group && !has_feature(t, FEATURE_STREAMS))
 		inventory_add(t, ITEM_GROUP, ITEM_DIFFERENT, name,
 			      "The group's offsets are copied, but group.protocol=streams needs a finalized upgrade, a "
 			      "kafka.version of 4.2 or later, and the feature streams.version. Change this cluster, or "
 			      "start the application here with group.protocol=classic.");
+	else if (group->is_share_group && !has_feature(t, FEATURE_SHARE))
+		inventory_add(t, ITEM_GROUP, ITEM_DIFFERENT, name,
+			      "This cluster serves no share groups, so the group's consumers cannot move. They need a "
+			      "kafka.version of 4.1 or later, and the feature share.version. Change this cluster.");
 	else if (group->comparison->skipping)
 		add_skipping_group(t, group);
 	else if (group->comparison->surplus.topic)
 		add_surplus_group(t, group);
+	else if (group->comparison->rewound && !has_lasting_difference(group->comparison))
+		add_rewound_group(t, group);
 	else if (group->comparison->differing)
 		add_difference(t, group);
 	else

@@ -166,6 +166,17 @@ void groups_compare(struct task *t, struct group_comparison *c);
 void groups_take_report(struct task *t);
 void groups_judge(struct task *t);
 
+/* ---- last_offsets.c: the groups' offsets at the source when a topic was promoted ---- */
+
+/* For each offset that is copied, as the source has it. Only those of the last copy before a promotion count. */
+void last_offsets_add(struct task *t, struct task_topic *topic, const struct task_group *group, int32_t partition,
+		      int64_t offset);
+/* A step, before promotion_stop_topics(). */
+void last_offsets_store(struct task *t);
+/* For an offset at the source in a promoted topic. False: the group was there at the promotion, or is at the end. */
+bool last_offsets_may_be_rewound(const struct task_topic *topic, const struct task_group *group, int32_t partition,
+				 int64_t offset);
+
 /* ---- settings.c: steps, in this order ---- */
 
 void inventory_read_broker_settings(struct task *t);
