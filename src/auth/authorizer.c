@@ -33,8 +33,8 @@ static bool covers_operation(const struct acl *acl, enum acl_operation wanted)
 
 static bool has_pattern(const struct auth_state *s, uint32_t at, const struct acl *key)
 {
-	return at < s->acls_n && s->acls[at].resource == key->resource && s->acls[at].pattern == key->pattern &&
-	       str_eq(s->acls[at].name, key->name);
+	return at < s->acls_n && s->acls[at]->resource == key->resource && s->acls[at]->pattern == key->pattern &&
+	       str_eq(s->acls[at]->name, key->name);
 }
 
 /* A binary search, which moves back from the middle to the start of a name. */
@@ -86,9 +86,9 @@ static void judge_groups(const struct auth_state *s, const struct identity *who,
 {
 	key.principal = STR(GROUP_PRINCIPAL);
 	for (uint32_t at = auth_seek_acl(s, &key);
-	     has_pattern(s, at, &key) && str_has_prefix(s->acls[at].principal, key.principal); at++)
-		if (is_for_group_of(&s->acls[at], who))
-			apply_acl(&s->acls[at], who, operation, v);
+	     has_pattern(s, at, &key) && str_has_prefix(s->acls[at]->principal, key.principal); at++)
+		if (is_for_group_of(s->acls[at], who))
+			apply_acl(s->acls[at], who, operation, v);
 }
 
 /* Applies the ACLs of one resource pattern. */
@@ -104,8 +104,8 @@ static void judge_pattern(const struct auth_state *s, const struct identity *who
 	for (size_t i = 0; i < 2; i++) {
 		key.principal = principals[i];
 		for (uint32_t at = auth_seek_acl(s, &key);
-		     has_pattern(s, at, &key) && str_eq(s->acls[at].principal, key.principal); at++)
-			apply_acl(&s->acls[at], who, operation, v);
+		     has_pattern(s, at, &key) && str_eq(s->acls[at]->principal, key.principal); at++)
+			apply_acl(s->acls[at], who, operation, v);
 	}
 	if (who->kind == IDENTITY_TOKEN)
 		judge_groups(s, who, key, operation, v);
@@ -142,8 +142,8 @@ static bool is_for(const struct acl *acl, const struct identity *who)
 /* The ACLs of topics are sorted first. */
 static bool is_denied_some_topic(const struct auth_state *s, const struct identity *who, enum acl_operation operation)
 {
-	for (uint32_t i = 0; i < s->acls_n && s->acls[i].resource == ACL_TOPIC; i++) {
-		const struct acl *acl = &s->acls[i];
+	for (uint32_t i = 0; i < s->acls_n && s->acls[i]->resource == ACL_TOPIC; i++) {
+		const struct acl *acl = s->acls[i];
 
 		if (acl->permission == ACL_DENY && covers_operation(acl, operation) && is_for(acl, who) &&
 		    network_contains(&acl->network, &who->address))
@@ -175,7 +175,7 @@ static struct verdict protect_schemas(const struct auth_state *s, const struct i
 {
 	if (operation == ACL_DESCRIBE || operation == ACL_DESCRIBE_CONFIGS)
 		return v;
-	v.has_acls |= s->acls_n > 0 && s->acls[0].resource == ACL_TOPIC;
+	v.has_acls |= s->acls_n > 0 && s->acls[0]->resource == ACL_TOPIC;
 	if (!v.allowed || is_allowed_by_name(s, who, operation, STR(TOPIC_SCHEMAS)))
 		return v;
 	if (operation == ACL_WRITE)
@@ -364,8 +364,8 @@ bool authorizer_allows_some_write(const struct authorizer *a, const struct ident
 	/* Only the wildcard matches the empty name, so this stands for every topic without ACLs of its own. */
 	if (authorizer_allows(a, who, ACL_WRITE, ACL_TOPIC, STR("")))
 		return true;
-	for (uint32_t i = 0; i < s->acls_n && s->acls[i].resource == ACL_TOPIC; i++) {
-		const struct acl *acl = &s->acls[i];
+	for (uint32_t i = 0; i < s->acls_n && s->acls[i]->resource == ACL_TOPIC; i++) {
+		const struct acl *acl = s->acls[i];
 
 		if (acl->permission == ACL_ALLOW && covers_operation(acl, ACL_WRITE) && is_for(acl, who) &&
 		    is_granted(a, judge(s, who, ACL_WRITE, ACL_TOPIC, acl->name, acl->pattern == ACL_LITERAL)))

@@ -59,31 +59,50 @@ static int compare_keys(const void *a, const void *b)
 	return order != 0 ? order : x->secret.len - y->secret.len;
 }
 
-static uint32_t find_position(const void *key, const void *v, uint32_t n, size_t size, compare_fn *compare)
+/* The arrays have different types of pointers, so this code reads and writes them as bytes. */
+static const void *record_at(const void *v, uint32_t at)
 {
-	return lower_bound(i, n, compare((const char *)v + i * size, key) < 0);
+	const void *record;
+
+	memcpy((void *)&record, (const char *)v + at * sizeof record, sizeof record);
+	return record;
 }
 
-static const void *find(const void *key, const void *v, uint32_t n, size_t size, compare_fn *compare)
+static void put_record(void *v, uint32_t at, const void *record)
 {
-	uint32_t at = find_position(key, v, n, size, compare);
+	memcpy((char *)v + at * sizeof record, (const void *)&record, sizeof record);
+}
 
-	return at < n && compare((const char *)v + at * size, key) == 0 ? (const char *)v + at * size : NULL;
+static void move_records(void *v, uint32_t to, uint32_t from, uint32_t n)
+{
+	memmove((char *)v + to * sizeof(void *), (char *)v + from * sizeof(void *), n * sizeof(void *));
+}
+
+static uint32_t find_position(const void *key, const void *v, uint32_t n, compare_fn *compare)
+{
+	return lower_bound(i, n, compare(record_at(v, i), key) < 0);
+}
+
+static const void *find(const void *key, const void *v, uint32_t n, compare_fn *compare)
+{
+	uint32_t at = find_position(key, v, n, compare);
+
+	return at < n && compare(record_at(v, at), key) == 0 ? record_at(v, at) : NULL;
 }
 
 const struct auth_user *auth_find_user(const struct auth_state *s, struct str name)
 {
-	return find(&name, s->users, s->users_n, sizeof *s->users, compare_names);
+	return find(&name, (const void *)s->users, s->users_n, compare_names);
 }
 
 const struct access_key *auth_find_access_key(const struct auth_state *s, struct str id)
 {
-	return find(&id, s->keys, s->keys_n, sizeof *s->keys, compare_names);
+	return find(&id, (const void *)s->keys, s->keys_n, compare_names);
 }
 
 const struct auth_quota *auth_find_quota(const struct auth_state *s, const struct auth_quota *entity)
 {
-	return find(entity, s->quotas, s->quotas_n, sizeof *s->quotas, auth_compare_quotas);
+	return find(entity, (const void *)s->quotas, s->quotas_n, auth_compare_quotas);
 }
 
 const struct auth_owner *auth_find_owner(const struct auth_state *s, const struct auth_user *user, const char *suffix)
@@ -91,18 +110,18 @@ const struct auth_owner *auth_find_owner(const struct auth_state *s, const struc
 	char text[AUTH_PATH_MAX];
 	struct str path = str_of(auth_format_owner_path(user->origin.path, suffix, text));
 
-	return find(&path, s->owners, s->owners_n, sizeof *s->owners, compare_names);
+	return find(&path, (const void *)s->owners, s->owners_n, compare_names);
 }
 
 bool auth_has_reader(const struct auth_state *s, struct str name)
 {
 	name = reader_node_name(name);
-	return find(&name, s->readers, s->readers_n, sizeof *s->readers, compare_names) != NULL;
+	return find(&name, (const void *)s->readers, s->readers_n, compare_names) != NULL;
 }
 
 uint32_t auth_seek_acl(const struct auth_state *s, const struct acl *key)
 {
-	return find_position(key, s->acls, s->acls_n, sizeof *s->acls, auth_compare_acls);
+	return find_position(key, (const void *)s->acls, s->acls_n, auth_compare_acls);
 }
 
 /* The decoys need the shapes that are in use. In a sorted array of all uses, a change finds them without a scan. */
@@ -114,7 +133,7 @@ struct shape_use {
 
 struct whole_state {
 	struct auth_state visible;
-	struct shape_use *shape_uses;
+	const struct shape_use **shape_uses;
 	uint32_t shape_uses_n;
 };
 
@@ -210,7 +229,7 @@ static int compare_positions(const void *a, const void *b)
 }
 
 /* Returns how many of the n records are left. */
-static uint32_t remove_records(char *v, uint32_t n, const struct edits *edits)
+static uint32_t remove_records(void *v, uint32_t n, const struct edits *edits)
 {
 	const struct record_layout *layout = edits->layout;
 	size_t size = layout->size;
@@ -218,9 +237,9 @@ static uint32_t remove_records(char *v, uint32_t n, const struct edits *edits)
 
 	for (size_t offset = 0; offset < edits->removed.len; offset += size) {
 		const void *record = edits->removed.p + offset;
-		uint32_t at = find_position(record, v, n, size, layout->compare);
+		uint32_t at = find_position(record, v, n, layout->compare);
 
-		while (at < n && !is_same_record(v + at * size, record, layout))
+		while (at < n && !is_same_record(record_at(v, at), record, layout))
 			at++;
 		if (at < n)
 			vector_push(positions, positions_n, capacity, at);
@@ -232,29 +251,41 @@ static uint32_t remove_records(char *v, uint32_t n, const struct edits *edits)
 		if (end < first)	/* the position is listed again */
 			continue;
 		gap++;
-		memmove(v + (first - gap) * size, v + first * size, (end - first) * size);
+		move_records(v, first - gap, first, end - first);
 	}
 	mem_free(positions);
 	return n - gap;
 }
 
+/* A copy outlives the removal of its records. The next snapshot replaces the whole state, and cache.h says when. */
+static const char *keep_copy(struct auth_state *s, const void *data, size_t bytes)
+{
+	char *copy = mem_strdup(data, bytes);
+
+	vector_append(s->copies, s->copies_n, copy);
+	return copy;
+}
+
 /* Returns the array, which may have moved. Releases the edits. */
-static void *merge_edits(void *records, uint32_t *n, struct edits *edits)
+static void *merge_edits(struct auth_state *s, void *v, uint32_t *n, struct edits *edits)
 {
 	size_t size = edits->layout->size;
-	uint32_t added_n = (uint32_t)(edits->added.len / size), end = remove_records(records, *n, edits);
+	uint32_t added_n = (uint32_t)(edits->added.len / size), end = remove_records(v, *n, edits);
+	const char *added = NULL;
 
 	must(!edits->added.bad && !edits->removed.bad);
 	*n = end + added_n;
-	char *v = added_n > 0 ? vector_reallocate(records, *n, size) : records;
-
-	sort(edits->added.p, added_n, size, edits->layout->compare);
+	if (added_n > 0) {
+		sort(edits->added.p, added_n, size, edits->layout->compare);
+		added = keep_copy(s, edits->added.p, edits->added.len);
+		v = vector_reallocate(v, *n, sizeof(void *));
+	}
 	for (uint32_t i = added_n; i-- > 0;) {
-		const void *record = edits->added.p + i * size;
-		uint32_t at = find_position(record, v, end, size, edits->layout->compare);
+		const void *record = added + i * size;
+		uint32_t at = find_position(record, v, end, edits->layout->compare);
 
-		memmove(v + (at + i + 1) * size, v + at * size, (end - at) * size);
-		memcpy(v + (at + i) * size, record, size);
+		move_records(v, at + i + 1, at, end - at);
+		put_record(v, at + i, record);
 		end = at;
 	}
 	buf_release(&edits->added);
@@ -262,17 +293,19 @@ static void *merge_edits(void *records, uint32_t *n, struct edits *edits)
 	return v;
 }
 
+#define MERGE_EDITS(s, v, n, edits) ((v) = (__typeof__(v))merge_edits(s, (void *)(v), &(n), edits))
+
 static void collect_decoy_shapes(struct whole_state *whole)
 {
-	const struct shape_use *uses = whole->shape_uses;
+	const struct shape_use *const *uses = whole->shape_uses;
 	uint32_t n = whole->shape_uses_n;
 
 	memset(whole->visible.decoys, 0, sizeof whole->visible.decoys);
-	for (uint32_t at = 0; at < n; at = lower_bound(i, n, compare_shapes(&uses[i], &uses[at]) <= 0)) {
-		struct decoy_shapes *shapes = &whole->visible.decoys[uses[at].mechanism];
+	for (uint32_t at = 0; at < n; at = lower_bound(i, n, compare_shapes(uses[i], uses[at]) <= 0)) {
+		struct decoy_shapes *shapes = &whole->visible.decoys[uses[at]->mechanism];
 
 		if (shapes->n < DECOY_SHAPES_MAX)
-			shapes->v[shapes->n++] = uses[at].shape;
+			shapes->v[shapes->n++] = uses[at]->shape;
 	}
 }
 
@@ -280,13 +313,13 @@ static void apply_edits(struct auth_state *s, struct edits edits[RECORD_TYPE_N])
 {
 	struct whole_state *whole = (struct whole_state *)s;
 
-	s->acls = merge_edits(s->acls, &s->acls_n, &edits[ACLS]);
-	s->users = merge_edits(s->users, &s->users_n, &edits[USERS]);
-	s->quotas = merge_edits(s->quotas, &s->quotas_n, &edits[QUOTAS]);
-	s->keys = merge_edits(s->keys, &s->keys_n, &edits[KEYS]);
-	s->owners = merge_edits(s->owners, &s->owners_n, &edits[OWNERS]);
-	s->readers = merge_edits(s->readers, &s->readers_n, &edits[READERS]);
-	whole->shape_uses = merge_edits(whole->shape_uses, &whole->shape_uses_n, &edits[SHAPE_USES]);
+	MERGE_EDITS(s, s->acls, s->acls_n, &edits[ACLS]);
+	MERGE_EDITS(s, s->users, s->users_n, &edits[USERS]);
+	MERGE_EDITS(s, s->quotas, s->quotas_n, &edits[QUOTAS]);
+	MERGE_EDITS(s, s->keys, s->keys_n, &edits[KEYS]);
+	MERGE_EDITS(s, s->owners, s->owners_n, &edits[OWNERS]);
+	MERGE_EDITS(s, s->readers, s->readers_n, &edits[READERS]);
+	MERGE_EDITS(s, whole->shape_uses, whole->shape_uses_n, &edits[SHAPE_USES]);
 	collect_decoy_shapes(whole);
 }
 
@@ -368,10 +401,7 @@ static struct auth_origin read_origin(struct mp_reader *r, uint32_t elements)
 
 static struct mp_reader open_copy(struct auth_state *s, struct bytes data)
 {
-	char *copy = mem_strdup((const char *)data.p, (size_t)data.len);
-
-	vector_append(s->copies, s->copies_n, copy);
-	return mp_of(copy, (size_t)data.len);
+	return mp_of(keep_copy(s, data.p, (size_t)data.len), (size_t)data.len);
 }
 
 struct auth_state *auth_state_load(struct bytes snapshot)
@@ -429,13 +459,13 @@ void auth_state_free(struct auth_state *s)
 {
 	if (!s)
 		return;
-	mem_free(s->acls);
-	mem_free(s->users);
-	mem_free(s->quotas);
-	mem_free(s->keys);
-	mem_free(s->readers);
-	mem_free(s->owners);
-	mem_free(((struct whole_state *)s)->shape_uses);
+	mem_free((void *)s->acls);
+	mem_free((void *)s->users);
+	mem_free((void *)s->quotas);
+	mem_free((void *)s->keys);
+	mem_free((void *)s->readers);
+	mem_free((void *)s->owners);
+	mem_free((void *)((struct whole_state *)s)->shape_uses);
 	while (s->copies_n > 0)
 		mem_free(s->copies[--s->copies_n]);
 	mem_free((void *)s->copies);

@@ -13,13 +13,14 @@ struct auth_owner {			/* a node below AUTH_OWNER_PREFIX */
 	struct bytes contents;
 };
 
+/* A change moves the entries behind it, in every process. So the arrays hold pointers instead of large records. */
 struct auth_state {
-	struct acl *acls;		/* by resource type, pattern type, name, principal; then the rest */
-	struct auth_user *users;	/* by name */
-	struct auth_quota *quotas;	/* by entity */
-	struct access_key *keys;	/* by id */
-	struct str *readers;		/* the users of reader_key.h, by name */
-	struct auth_owner *owners;	/* by path */
+	const struct acl **acls;		/* by resource type, pattern type, name, principal; then the rest */
+	const struct auth_user **users;		/* by name */
+	const struct auth_quota **quotas;	/* by entity */
+	const struct access_key **keys;		/* by id */
+	const struct str **readers;		/* the users of reader_key.h, by name */
+	const struct auth_owner **owners;	/* by path */
 	uint32_t acls_n, users_n, quotas_n, keys_n, readers_n, owners_n;
 	struct bytes broker_key;	/* null: the cluster has none yet */
 	struct bytes cluster_tags;	/* as attributes of policy.h */
@@ -27,7 +28,7 @@ struct auth_state {
 	int32_t directory_versions[AUTH_DIRECTORY_N];	/* -1: the directory does not exist */
 	uint64_t prefix_lengths[AUTH_NAME_MAX / 64 + 1];	/* bit n: a prefixed ACL may have a name of n bytes */
 	struct decoy_shapes decoys[2];	/* by SCRAM mechanism - 1 */
-	char **copies;			/* of the snapshot and its changes: what the records point into */
+	char **copies;			/* of the snapshot and its changes, and of the records decoded from them */
 	uint32_t copies_n;
 	int32_t changes_bytes;		/* that were applied */
 };

@@ -82,13 +82,14 @@ static struct impact_acls list_acls_after(const struct comparison *c)
 	return after;
 }
 
-static struct authorizer load_acls(struct auth_state *state, struct impact_acls acls, bool is_open)
+static struct authorizer load_acls(struct arena *arena, struct auth_state *state, struct impact_acls acls, bool is_open)
 {
-	state->acls = acls.v;
+	state->acls = (const struct acl **)pool_array(arena, (size_t)acls.n, sizeof(struct acl *));
 	state->acls_n = (uint32_t)acls.n;
 	for (int32_t i = 0; i < acls.n; i++) {
 		struct acl *acl = &acls.v[i];
 
+		state->acls[i] = acl;
 		if (!network_parse(acl->host, &acl->network))
 			acl->network.prefix_bits = -1;
 		if (acl->pattern == ACL_PREFIXED && acl->name.len >= 0 && acl->name.len <= AUTH_NAME_MAX)
@@ -115,7 +116,7 @@ static void list_addresses(struct comparison *c, struct str principal)
 	add_address(c, &(struct ip_address){ 0 });
 	for (int side = 0; side < 2; side++)
 		for (uint32_t i = 0; i < c->states[side].acls_n; i++) {
-			const struct acl *acl = &c->states[side].acls[i];
+			const struct acl *acl = c->states[side].acls[i];
 
 			if (acl->network.prefix_bits <= 0)
 				continue;
@@ -419,8 +420,8 @@ static void list_allows(struct comparison *c)
 
 	c->allows = pool_array(c->arena, after->acls_n, sizeof *c->allows);
 	for (uint32_t i = 0; i < after->acls_n; i++)
-		if (after->acls[i].permission == ACL_ALLOW)
-			c->allows[c->allows_n++] = after->acls[i];
+		if (after->acls[i]->permission == ACL_ALLOW)
+			c->allows[c->allows_n++] = *after->acls[i];
 	pool_sort(c->allows, c->allows_n, sizeof *c->allows, compare_principals);
 }
 
@@ -479,8 +480,9 @@ void impact_of_acls(struct impact *impact, const struct impact_access *access, c
 {
 	struct comparison c = { .impact = impact, .arena = impact->arena, .access = access, .change = change };
 
-	c.before = load_acls(&c.states[0], impact_sort_acls(c.arena, access->acls.v, access->acls.n), access->is_open);
-	c.after = load_acls(&c.states[1], list_acls_after(&c), access->is_open);
+	c.before = load_acls(c.arena, &c.states[0], impact_sort_acls(c.arena, access->acls.v, access->acls.n),
+			     access->is_open);
+	c.after = load_acls(c.arena, &c.states[1], list_acls_after(&c), access->is_open);
 	if (access->caller.kind == IMPACT_CALLER_NAMED)
 		check_named_caller(&c);
 	if (access->caller.kind == IMPACT_CALLER_UNKNOWN)

@@ -39,7 +39,8 @@ static void fuzz_server(const struct crypto *crypto, enum sasl_mechanism mechani
 {
 	struct auth_user user = { STR("user"), .credentials = { { 4096, bytes_of_str(STR("salt")), { 1 }, { 2 } } } };
 	struct access_key key = { STR("AKID"), STR("unguessed"), STR("arn"), STR_NULL, .policy = { NULL, 0 } };
-	const struct auth_state state = { .users = &user, .users_n = 1, .keys = &key, .keys_n = 1 };
+	const struct auth_state state = { .users = (const struct auth_user *[]){ &user }, .users_n = 1,
+					  .keys = (const struct access_key *[]){ &key }, .keys_n = 1 };
 	const struct authorizer authorizer = { &state, .cluster_arn = STR("arn") };
 	const struct listener_security listener = {
 		.mechanisms[SASL_AWS_MSK_IAM] = true,

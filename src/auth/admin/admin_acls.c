@@ -66,7 +66,7 @@ void admin_describe_acls(struct admin *x, const struct describe_acls_request *q,
 
 	r->resources = admin_alloc(x, x->state->acls_n, sizeof *r->resources);
 	for (uint32_t i = 0; i < x->state->acls_n; i++) {
-		const struct acl *acl = &x->state->acls[i];
+		const struct acl *acl = x->state->acls[i];
 
 		if (!admin_acl_matches(&filter, acl))
 			continue;
@@ -121,7 +121,7 @@ static void write_new_acls(struct admin *x, struct acl *v, uint32_t n)
 		struct buf value;
 
 		if ((i > 0 && auth_compare_acls(&v[i - 1], &v[i]) == 0) ||
-		    (at < x->state->acls_n && auth_compare_acls(&x->state->acls[at], &v[i]) == 0))
+		    (at < x->state->acls_n && auth_compare_acls(x->state->acls[at], &v[i]) == 0))
 			continue;
 		buf_init(&value, VALUE_MAX);
 		auth_encode_acl(x->crypto, &v[i], &value, path);
@@ -177,8 +177,8 @@ static struct acl_range find_candidates(const struct auth_state *s, const struct
 	if (filter->resource == ACL_ANY || filter->pattern <= ACL_MATCH || filter->name.len < 0)
 		return (struct acl_range){ 0, s->acls_n };
 	return (struct acl_range){
-		lower_bound(i, s->acls_n, compare_resources(&s->acls[i], filter) < 0),
-		lower_bound(i, s->acls_n, compare_resources(&s->acls[i], filter) <= 0),
+		lower_bound(i, s->acls_n, compare_resources(s->acls[i], filter) < 0),
+		lower_bound(i, s->acls_n, compare_resources(s->acls[i], filter) <= 0),
 	};
 }
 
@@ -217,7 +217,7 @@ static void apply_filter(struct admin *x, const struct acl *filter, bool *is_del
 	uint32_t n = 0;
 
 	for (uint32_t i = range.first; i < range.end; i++)
-		n += admin_acl_matches(filter, &s->acls[i]);
+		n += admin_acl_matches(filter, s->acls[i]);
 	if (n > *budget) {
 		r->error_code = KAFKA_POLICY_VIOLATION;
 		r->error_message = TOO_MANY;
@@ -226,7 +226,7 @@ static void apply_filter(struct admin *x, const struct acl *filter, bool *is_del
 	*budget -= n;
 	r->matching_acls = admin_alloc(x, n, sizeof *r->matching_acls);
 	for (uint32_t i = range.first; (uint32_t)r->matching_acls_n < n; i++) {
-		const struct acl *acl = &s->acls[i];
+		const struct acl *acl = s->acls[i];
 
 		if (!admin_acl_matches(filter, acl))
 			continue;
@@ -266,5 +266,5 @@ void admin_delete_acls(struct admin *x, const struct delete_acls_request *q, str
 	admin_begin_batch(x, AUTH_ACLS, ADMIN_ENTRIES_MAX - budget);
 	for (uint32_t i = 0; i < x->state->acls_n; i++)
 		if (is_deleted[i])
-			admin_delete(x, &x->state->acls[i].origin);
+			admin_delete(x, &x->state->acls[i]->origin);
 }

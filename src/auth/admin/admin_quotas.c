@@ -94,8 +94,8 @@ void admin_describe_quotas(struct admin *x, const struct describe_client_quotas_
 	r->entries = admin_alloc(x, x->state->quotas_n, sizeof *r->entries);
 	r->entries_n = 0;
 	for (uint32_t i = 0; i < x->state->quotas_n; i++)
-		if (matches(&x->state->quotas[i], by_type, q->strict))
-			describe_quota(x, &x->state->quotas[i], &r->entries[r->entries_n++]);
+		if (matches(x->state->quotas[i], by_type, q->strict))
+			describe_quota(x, x->state->quotas[i], &r->entries[r->entries_n++]);
 }
 
 /* The next three return null, or why the request is invalid. */

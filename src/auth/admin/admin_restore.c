@@ -19,7 +19,7 @@ static bool encode_new_record(struct admin *x, enum auth_directory directory, st
 	} else if (directory == AUTH_ACLS && auth_decode_acl(stored, &acl)) {
 		uint32_t at = auth_seek_acl(s, &acl);
 
-		if (at == s->acls_n || auth_compare_acls(&s->acls[at], &acl) != 0)
+		if (at == s->acls_n || auth_compare_acls(s->acls[at], &acl) != 0)
 			auth_encode_acl(x->crypto, &acl, value, path);
 	}
 	return value->len > 0 && !value->bad;

@@ -57,7 +57,7 @@ void admin_describe_users(struct admin *x, const struct describe_user_scram_cred
 	};
 	if (q->users_n <= 0) {
 		for (uint32_t i = 0; i < n; i++)
-			describe_user(x, &x->state->users[i], &r->results[r->results_n++]);
+			describe_user(x, x->state->users[i], &r->results[r->results_n++]);
 		return;
 	}
 	struct change *names = admin_alloc(x, n, sizeof *names);

@@ -550,12 +550,15 @@ static const char *make_random_file(struct rng *rng)
 /* A bit for each question that the brokers' authorizer is asked. */
 static uint32_t list_access(struct live *live)
 {
-	struct auth_state state = { .acls = live->acls,
+	const struct acl **acls = (const struct acl **)pool_array(&arena, (size_t)live->acls_n, sizeof(struct acl *));
+	struct auth_state state = { .acls = acls,
 				    .acls_n = (uint32_t)live->acls_n,
 				    .prefix_lengths = { UINT64_MAX } };
 	const struct authorizer authorizer = { .state = &state, .acls = true };
 	uint32_t allowed = 0;
 
+	for (int32_t i = 0; i < live->acls_n; i++)
+		acls[i] = &live->acls[i];
 	for (int i = 0; i < 27; i++) {
 		static const enum acl_operation operations[] = { ACL_READ, ACL_WRITE, ACL_DESCRIBE };
 		const struct identity who = { IDENTITY_STORED_USER,

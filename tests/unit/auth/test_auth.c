@@ -128,7 +128,7 @@ Test(auth, iam_token_of_the_aws_signer)
 		"e4d83a9f2a5e3921d&X-Amz-SignedHeaders=host");
 	struct access_key key = { STR("ASIDEXAMPLE000000002"), STR("dummy/second-secret"),
 				  .session_token = STR("DUMMY-TOKEN+/=xyz") };
-	const struct auth_state state = { .keys = &key, .keys_n = 1 };
+	const struct auth_state state = { .keys = (const struct access_key *[]){ &key }, .keys_n = 1 };
 	const int64_t signed_ms = INT64_C(1795343452000);
 	struct iam_login login;
 	struct buf token;
@@ -249,7 +249,7 @@ static bool model_allows(const struct auth_state *s, int operation, const char *
 	bool any = false, allowed = false;
 
 	for (uint32_t i = 0; i < s->acls_n; i++) {
-		const struct acl *a = &s->acls[i];
+		const struct acl *a = s->acls[i];
 		bool implied = a->permission == ACL_ALLOW &&
 			       ((operation == ACL_DESCRIBE &&
 				 (a->operation == ACL_READ || a->operation == ACL_WRITE)) ||
@@ -277,7 +277,7 @@ static void check_decoy_shapes(const struct auth_state *state)
 	bool is_used[DECOY_SHAPES_MAX] = { false };
 
 	for (uint32_t u = 0; u < state->users_n; u++) {
-		struct decoy_shape own = decoy_shape_of(&state->users[u].credentials[0]);
+		struct decoy_shape own = decoy_shape_of(&state->users[u]->credentials[0]);
 		int at = 0;
 
 		while (at < shapes->n && decoy_compare_shapes(&shapes->v[at], &own) < 0)
@@ -309,10 +309,10 @@ static struct auth_state *follow(struct auth_cache *cache, struct auth_state *st
 	cr_assert_arr_eq(state->directory_versions, loaded->directory_versions, sizeof state->directory_versions);
 	cr_assert_arr_eq(state->decoys, loaded->decoys, sizeof state->decoys);
 	for (uint32_t i = 0; i < state->acls_n; i++)
-		cr_assert_eq(auth_compare_acls(&state->acls[i], &loaded->acls[i]), 0);
+		cr_assert_eq(auth_compare_acls(state->acls[i], loaded->acls[i]), 0);
 	for (uint32_t i = 0; i < state->users_n; i++) {
-		cr_assert(str_eq(state->users[i].name, loaded->users[i].name));
-		cr_assert_eq(state->users[i].credentials[0].iterations, loaded->users[i].credentials[0].iterations);
+		cr_assert(str_eq(state->users[i]->name, loaded->users[i]->name));
+		cr_assert_eq(state->users[i]->credentials[0].iterations, loaded->users[i]->credentials[0].iterations);
 	}
 	check_decoy_shapes(state);
 	auth_state_free(loaded);
@@ -439,7 +439,7 @@ static struct auth_state *change_at_random(struct rng *rng, struct auth_cache *c
 	c[1] = c[0];
 	if (rng_next(rng) % 10 >= before)
 		return commit(cache, state, KAFKA_CREATE_ACLS, &(struct create_acls_request){ c, 2 });
-	const struct acl *a = &state->acls[rng_next(rng) % before];
+	const struct acl *a = state->acls[rng_next(rng) % before];
 	struct delete_acls_request_delete_acls_filter f = {
 		.resource_type_filter = a->resource, .resource_name_filter = a->name, .pattern_type_filter = a->pattern,
 		.principal_filter = a->principal, .host_filter = a->host, .operation = a->operation,

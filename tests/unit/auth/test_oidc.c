@@ -41,7 +41,8 @@ static bool may_read(struct str groups, const char *group, enum acl_permission p
 		{ ACL_TOPIC, ACL_LITERAL, ACL_READ, (int8_t)permission, STR("t"), str_of(principal), .host = STR("*") },
 		{ ACL_TOPIC, ACL_LITERAL, ACL_READ, ACL_ALLOW, STR("t"), STR("User:a"), .host = STR("*") },
 	};
-	const struct auth_state state = { .acls = acls, .acls_n = permission == ACL_DENY ? 2 : 1 };
+	const struct acl *sorted[] = { &acls[0], &acls[1] };
+	const struct auth_state state = { .acls = sorted, .acls_n = permission == ACL_DENY ? 2 : 1 };
 	const struct identity who = { IDENTITY_TOKEN, STR("User:a"), .groups = groups };
 
 	cr_assert(network_parse(STR("*"), &acls[0].network) && network_parse(STR("*"), &acls[1].network));
