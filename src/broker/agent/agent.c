@@ -499,9 +499,11 @@ static void on_changes(void *user, int64_t zxid, const struct q_change *v, uint3
 			.version = v[i].node.version, .czxid = v[i].node.czxid, .mzxid = v[i].node.mzxid,
 			.owner = v[i].node.owner,
 		};
-		int rc = auth_cache_covers(c.path) ? agent_security_apply(a, &c) : meta_apply(m, &c);
+		bool is_security = auth_cache_covers(c.path);
+		int rc = is_security ? agent_security_apply(a, &c) : meta_apply(m, &c);
 
-		a->gone |= v[i].deleted || a->keeps_deleted;
+		/* The check visits every replica, and none goes with a user, an ACL, a quota or a token. */
+		a->gone |= (v[i].deleted && !is_security) || a->keeps_deleted;
 		bool is_unpublished = meta_tiers_in_catalog(c.path) ||
 				      (meta_backups_cover(c.path) && !str_is(c.path, META_BACKUP_PATH));
 
