@@ -206,6 +206,9 @@ static void topic_conf(const struct meta *m, const struct conf *c, int32_t self,
 /* The same out of what was kept. A topic's replicas count only for the default of min.insync.replicas. */
 const struct image_conf *meta_topic_conf(struct meta *m, const struct conf *c, int32_t self, struct meta_topic *t)
 {
+	/* The agent asks for each partition. A change or removal of the topic's own settings clears this stamp. */
+	if (t->conf_stamp == m->conf_stamp)
+		return &t->conf;
 	int32_t rf = meta_replication_factor(&t->parts[0]);
 	bool own = meta_conf(m, "topics", str_of(t->name)) != NULL;
 	struct image_conf *kept = own ? &t->conf : &m->plain[rf];
