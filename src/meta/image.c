@@ -7,6 +7,7 @@
 #include "meta/block.h"
 #include "meta/dead_letters.h"
 #include "meta/group_config.h"
+#include "meta/image_changes.h"
 #include "wire/mp.h"
 
 struct image {
@@ -380,6 +381,44 @@ bool image_part(const struct image *im, const struct image_topic *t, int32_t par
 	return true;
 }
 
+static bool have_same_base(const struct image *old, const struct image *next)
+{
+	return next->base && next->h->base_gen == (old->base ? old->h->base_gen : old->h->gen);
+}
+
+/* Those of the base's topics first..end that the image still has unchanged. */
+static void visit_base_topics(const struct image *im, uint32_t first, uint32_t end, image_topic_visitor *visit,
+			      void *ctx)
+{
+	struct image_topic topic;
+
+	for (uint32_t i = first; i < end; i++) {
+		if (!im->base)
+			read_own_topic(im, i, &topic);
+		else if (!read_base_topic(im, i, &topic))
+			continue;
+		visit(ctx, &topic);
+	}
+}
+
+void image_visit_changed_topics(const struct image *old, const struct image *next, image_topic_visitor *visit,
+				void *ctx)
+{
+	const struct image *base = old->base ? old->base : old;
+	uint32_t shared_runs = have_same_base(old, next) ? next->h->runs_n : 0, kept_end = 0;
+	struct image_topic topic;
+
+	for (uint32_t i = 0; old->base && i < old->h->topics_n; i++) {
+		read_own_topic(old, i, &topic);
+		visit(ctx, &topic);
+	}
+	for (uint32_t i = 0; i < shared_runs; i++) {
+		visit_base_topics(old, kept_end, next->runs[i].base_first, visit, ctx);
+		kept_end = next->runs[i].base_first + next->runs[i].base_n;
+	}
+	visit_base_topics(old, kept_end, base->h->topics_n, visit, ctx);
+}
+
 static void visit_own_slots(const struct image *im, uint32_t first, uint32_t end,
 			    void (*on_slot)(void *ctx, uint32_t slot), void *ctx)
 {
@@ -394,8 +433,7 @@ bool image_changed_slots(const struct image *old, const struct image *next, void
 {
 	uint32_t kept_end = 0;
 
-	if (!next->base || next->h->base_gen != (old->base ? old->h->base_gen : old->h->gen) ||
-	    next->h->broker_changes != old->h->broker_changes)
+	if (!have_same_base(old, next) || next->h->broker_changes != old->h->broker_changes)
 		return false;
 	if (old->base)
 		visit_own_slots(old, 0, old->h->topics_n, on_slot, ctx);

@@ -1,6 +1,7 @@
 # Pure: the cache of the tree, effective settings, the image.
 noinst_LIBRARIES += src/meta/libmeta.a
 src_meta_libmeta_a_SOURCES = %D%/state.c %D%/state.h %D%/settings.c %D%/image.c %D%/image.h %D%/block.h \
+	%D%/image_changes.h \
 	%D%/image_build.c %D%/admin/admin.c %D%/admin/admin.h %D%/admin/topics.c %D%/admin/config.c \
 	%D%/admin/group.c %D%/admin/streams_group.c %D%/group_config.c %D%/group_config.h %D%/streams_config.h \
 	%D%/admin/resources.c %D%/admin/features.c %D%/subscription.c %D%/subscription.h \

@@ -7,6 +7,7 @@
 #include "meta/dead_letters.h"
 #include "meta/dead_letters.h"
 #include "meta/image.h"
+#include "meta/image_changes.h"
 #include "meta/streams_config.h"
 
 #define FI_TOPICS 8
@@ -71,6 +72,18 @@ bool image_changed_slots(const struct image *old, const struct image *next, void
 {
 	(void)old, (void)next, (void)on_slot, (void)ctx;
 	return false;
+}
+
+void image_visit_changed_topics(const struct image *old, const struct image *next, image_topic_visitor *visit,
+				void *ctx)
+{
+	struct image_topic topic;
+
+	(void)next;
+	for (uint32_t i = 0; i < image_topics(old); i++) {
+		image_topic_at(old, i, &topic);
+		visit(ctx, &topic);
+	}
 }
 
 uint32_t image_handles(const struct image *im)

@@ -5,6 +5,7 @@
 #include "broker/coordinator/health/inquiry.h"
 #include "broker/problems.h"
 #include "group/streams/lost_state.h"
+#include "meta/image_changes.h"
 #include "wire/topic_name.h"
 
 #define ROUND_US UINT64_C(2000000)
@@ -84,15 +85,24 @@ static void report_suspicions(struct gproc *p)
 	inquiry_end(&watch->inquiry);
 }
 
+struct comparison {
+	struct gproc *p;
+	const struct image *next;
+};
+
+static void compare_topic(void *ctx, const struct image_topic *topic)
+{
+	const struct comparison *c = ctx;
+	struct image_topic kept;
+
+	if (topic_is_changelog(topic->name) && !image_topic_by_id(c->next, &topic->id, &kept))
+		suspect_classic_owners(c->p, topic->name);
+}
+
 void changelog_watch_compare(struct gproc *p, const struct image *next)
 {
-	struct image_topic topic, kept;
-
-	for (uint32_t i = 0; p->im && i < image_topics(p->im); i++) {
-		image_topic_at(p->im, i, &topic);
-		if (topic_is_changelog(topic.name) && !image_topic_by_id(next, &topic.id, &kept))
-			suspect_classic_owners(p, topic.name);
-	}
+	if (p->im)
+		image_visit_changed_topics(p->im, next, compare_topic, &(struct comparison){ p, next });
 }
 
 /* ---- streams groups ---- */

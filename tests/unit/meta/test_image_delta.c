@@ -4,6 +4,7 @@
 
 #include "base/rng.h"
 #include "base/strings.h"
+#include "meta/image_changes.h"
 #include "meta/mirrors.h"
 #include "meta/level.h"
 #include "meta/origin.h"
@@ -75,6 +76,9 @@ static void change_randomly(struct world *w)
 		create_topic(w, name, (int32_t)rng_below(&w->rng, 6) + 1, kind < 10);
 	} else if (kind < 25) {
 		apply(w, path, NULL);
+	} else if (kind < 30) {
+		(void)snprintf(path, sizeof path, "/config/topics/t%u", name);
+		apply(w, path, NULL);
 	} else if (kind < 85) {
 		set_partition(w, name, (int32_t)rng_below(&w->rng, (uint32_t)t->parts_n));
 	} else {
@@ -119,6 +123,7 @@ static void check_topic(struct world *w, const struct image *im, uint32_t idx, s
 	cr_assert(str_is(at.name, t->name) && at.first == named.first && at.first == identified.first);
 	cr_assert(at.partitions == t->parts_n && at.first < image_handles(im));
 	cr_assert_eq(at.conf.retention_ms, meta_topic_conf(w->m, w->conf, 1, t)->retention_ms);
+	cr_assert_eq(at.conf.retention_ms, meta_resolve_topic_conf(w->m, w->conf, 1, t).retention_ms);
 	for (int32_t i = 0; i < t->parts_n; i++) {
 		cr_assert(image_part(im, &at, i, &p));
 		cr_assert(p.leader_epoch == t->parts[i].leader_epoch && p.replicas_n == t->parts[i].replicas.n);
@@ -255,6 +260,78 @@ Test(image_delta, names_the_slots_of_changed_topics)
 		cr_assert_eq(changed[1][i], i == 10 || i == 20 || i == 59);
 	}
 	for (int i = 0; i < 3; i++) {
+		image_close(im[i]);
+		buf_release(&blocks[i]);
+	}
+	close_world(&w);
+}
+
+struct visits {
+	const struct image *old;
+	uint32_t by_handle[NAMES * 6 * 2], n;	/* a base and a delta, with up to 6 partitions in a topic */
+};
+
+static void count_visit(void *ctx, const struct image_topic *topic)
+{
+	struct visits *v = ctx;
+	struct image_topic own;
+
+	cr_assert(image_topic_by_id(v->old, &topic->id, &own) && own.first == topic->first);
+	cr_assert_eq(v->by_handle[topic->first]++, 0);
+	v->n++;
+}
+
+static bool is_unchanged(const struct image *old, const struct image_topic *topic, const struct image *next)
+{
+	struct image_topic kept;
+	struct image_part before, after;
+
+	if (!image_topic_by_id(next, &topic->id, &kept) || kept.conf.retention_ms != topic->conf.retention_ms)
+		return false;
+	for (int32_t i = 0; image_part(old, topic, i, &before); i++)
+		if (!image_part(next, &kept, i, &after) || before.leader_epoch != after.leader_epoch)
+			return false;
+	return true;
+}
+
+/* Returns how many topics were not visited. */
+static uint32_t check_visits(const struct image *old, const struct image *next)
+{
+	struct visits v = { .old = old };
+	struct image_topic topic;
+
+	image_visit_changed_topics(old, next, count_visit, &v);
+	for (uint32_t i = 0; i < image_topics(old); i++) {
+		image_topic_at(old, i, &topic);
+		cr_assert(v.by_handle[topic.first] == 1 || is_unchanged(old, &topic, next));
+	}
+	return image_topics(old) - v.n;
+}
+
+/* A process that was busy skips images, and may skip a base. */
+Test(image_delta, visits_changed_topics_once)
+{
+	enum { IMAGES = 400, SKIPPED_MAX = 5 };
+	struct world w = open_world(11);
+	struct image *im[IMAGES], *base = NULL;
+	struct buf blocks[IMAGES];
+	uint32_t spared = 0;
+
+	for (int i = 0; i < IMAGES; i++) {
+		for (uint32_t n = rng_below(&w.rng, 3); n > 0; n--)
+			change_randomly(&w);
+		buf_init(&blocks[i], 1U << 26);
+		cr_assert_eq(meta_next_image(w.m, w.conf, 1, STR("c"), ++w.gen, &blocks[i]), OK);
+		bool is_delta = image_base_gen(blocks[i].p, blocks[i].len) != 0;
+
+		cr_assert_eq(image_open_delta(blocks[i].p, blocks[i].len, is_delta ? base : NULL, &im[i]), OK);
+		if (!is_delta)
+			base = im[i];
+		for (int back = 1; back <= i && back <= SKIPPED_MAX + 1; back++)
+			spared += check_visits(im[i - back], im[i]);
+	}
+	cr_assert_gt(spared, IMAGES * NAMES);
+	for (int i = 0; i < IMAGES; i++) {
 		image_close(im[i]);
 		buf_release(&blocks[i]);
 	}
