@@ -20,6 +20,7 @@
 
 #define FRESH_US 500000			/* longer than a replica takes to open */
 #define MANY_PENDING 256		/* replicas */
+#define PREFETCH_TOPICS 16
 
 static bool hosted(const struct meta_part *p, int32_t node)
 {
@@ -403,6 +404,14 @@ static const struct meta_topic **list_slot_topics(const struct meta *m, uint32_t
 	for (uint32_t i = 0; i < m->topics_n; i++) {
 		const struct meta_topic *t = m->topics[i];
 
+		/* With many small topics, waiting for their memory took a third of a deletion's time in the agent. */
+		if (i + 2 * PREFETCH_TOPICS < m->topics_n) {
+			const struct meta_topic *soon = m->topics[i + PREFETCH_TOPICS];
+
+			__builtin_prefetch(&m->topics[i + 2 * PREFETCH_TOPICS]->parts_n);
+			if (soon->parts_n > 0)
+				__builtin_prefetch(&soon->parts->slot);
+		}
 		for (int32_t k = 0; k < t->parts_n; k++)
 			if (t->parts[k].slot < slots)
 				topics[t->parts[k].slot] = t;
