@@ -16,6 +16,7 @@
 
 #define FILTERS_MAX 64			/* cli.h: options of a line */
 #define WARNINGS_MAX 10
+#define LAZY_STEPS_MAX 500000000	/* about as long as the default limit allows greedy repeats */
 
 struct pattern_filter {
 	enum record_part part;		/* PARTS: a header */
@@ -194,15 +195,15 @@ static bool can_be_lazy(const char *pattern)
 }
 
 /*
- * PCRE2 counts each byte of a lazy repeat as a step, but a greedy run only as one. Its default limit would end searches
- * of long records that take milliseconds. Without groups, the steps cannot grow exponentially.
+ * Compiled code counts each byte of a lazy repeat as a step, but a greedy run only as one, so the default limit would
+ * end searches of long records that take milliseconds. The interpreter counts both alike, and keeps the default.
  */
 static pcre2_match_context *make_lazy_limits(void)
 {
 	pcre2_match_context *limits = pcre2_match_context_create(NULL);
 
 	must(limits != NULL);
-	(void)pcre2_set_match_limit(limits, UINT32_MAX);
+	(void)pcre2_set_match_limit(limits, LAZY_STEPS_MAX);
 	return limits;
 }
 
@@ -220,16 +221,16 @@ static bool add_filter(struct printer *p, enum record_part part, const char *tex
 		p->uses_text[part] = true;
 	if (!pattern)
 		return true;
-	uint32_t options = PCRE2_DOLLAR_ENDONLY;
+	bool is_lazy = can_be_lazy(pattern);
+	uint32_t options = PCRE2_DOLLAR_ENDONLY | (is_lazy ? PCRE2_UNGREEDY : 0);
 
-	if (can_be_lazy(pattern)) {
-		options |= PCRE2_UNGREEDY;
-		filter->limits = make_lazy_limits();
-	}
 	filter->pattern = pcre2_compile((PCRE2_SPTR)pattern, PCRE2_ZERO_TERMINATED, options, &error, &at, NULL);
 	if (filter->pattern) {
 		/* Where this fails, as without executable memory, the interpreter runs the pattern. */
-		(void)pcre2_jit_compile(filter->pattern, PCRE2_JIT_COMPLETE);
+		bool is_compiled = pcre2_jit_compile(filter->pattern, PCRE2_JIT_COMPLETE) == 0;
+
+		if (is_compiled && is_lazy)
+			filter->limits = make_lazy_limits();
 		return true;
 	}
 	pcre2_get_error_message(error, why, sizeof why);
@@ -371,8 +372,7 @@ static enum verdict match_bytes(struct printer *p, const struct pattern_filter *
 
 	/* Compiled code has a stack of 32 KiB, which a repeated group can fill in a long record. */
 	if (found == PCRE2_ERROR_JIT_STACKLIMIT)
-		found = pcre2_match(filter->pattern, subject, (size_t)text.len, 0, PCRE2_NO_JIT, p->match,
-				    filter->limits);
+		found = pcre2_match(filter->pattern, subject, (size_t)text.len, 0, PCRE2_NO_JIT, p->match, NULL);
 	if (found >= 0 || found == PCRE2_ERROR_NOMATCH)
 		return found >= 0 ? ACCEPTED : REJECTED;
 	(void)snprintf(p->unsearched_why, sizeof p->unsearched_why, "the regular expression takes too long");

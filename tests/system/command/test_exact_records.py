@@ -216,6 +216,13 @@ def test_several_repeats_search_a_long_record_to_its_end(cluster):
     assert (r.returncode, r.stdout, r.stderr) == (0, "", "")
 
 
+def test_a_hopeless_search_gives_up_and_goes_on_to_the_next_record(cluster):
+    # Searching the first record to its end would take about two billion steps.
+    topic = new_topic(cluster, [b"d" + (b"abc" + b"." * 400) * 100, b"abcd"])
+    r = dump(cluster, topic, "--match-value", "^.*a.*b.*c.*d", "-f", "%o")
+    assert (r.returncode, r.stdout) == (1, "1") and "takes too long" in r.stderr
+
+
 def test_repeats_match_the_same_records_as_in_python(cluster):
     rng = random.Random(1)
     values = ["".join(rng.choices("aab1-\n", k=rng.randrange(1, 9))) for _ in range(300)]
