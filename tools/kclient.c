@@ -773,9 +773,10 @@ static const char *usual_step(int16_t code)
 	case KAFKA_INVALID_CONFIG:
 		return "\"man moldau-broker.conf\" lists the settings under TOPIC SETTINGS.";
 	case KAFKA_MESSAGE_TOO_LARGE:
-		return "Send fewer records per batch (--batch), or raise the topic's max.message.bytes.";
+		return "Send fewer records per batch (--batch in moldau produce), or raise the topic's "
+		       "max.message.bytes.";
 	case KAFKA_RECORD_LIST_TOO_LARGE:
-		return "Send fewer records per batch (--batch), or raise the topic's segment.bytes.";
+		return "Send fewer records per batch (--batch in moldau produce), or raise the topic's segment.bytes.";
 	case KAFKA_NOT_LEADER_OR_FOLLOWER:
 		return "Try again; if the error persists, look at the broker's log.";
 	case KAFKA_GROUP_ID_NOT_FOUND:

@@ -393,6 +393,9 @@ static int send_to_topic(struct producer *p)
 		st = send_input(p);
 	}
 	sender_close(&p->sender);
+	if (p->sender.unknown > 0)
+		fprintf(stderr, "records that were not acknowledged, but may have been stored: %llu. Read the topic "
+				"before you send them again.\n", (unsigned long long)p->sender.unknown);
 	for (int32_t i = 0; i < p->parts; i++)
 		batch_builder_release(&p->b[i]);
 	mem_free(p->b);
@@ -431,8 +434,8 @@ static int run(struct producer *p)
 		return st;
 	st = send_to_topic(p);
 	if (cli_json(p->c))
-		printf("{\"sent\":%llu,\"batches\":%llu}\n", (unsigned long long)p->sender.sent,
-		       (unsigned long long)p->sender.batches);
+		printf("{\"sent\":%llu,\"batches\":%llu,\"unknown\":%llu}\n", (unsigned long long)p->sender.sent,
+		       (unsigned long long)p->sender.batches, (unsigned long long)p->sender.unknown);
 	else
 		fprintf(stderr, "sent %llu record%s in %llu batch%s\n", (unsigned long long)p->sender.sent,
 			p->sender.sent == 1 ? "" : "s", (unsigned long long)p->sender.batches,

@@ -6,6 +6,7 @@
 
 #include "base/vector.h"
 #include "compression.h"
+#include "os/clock_os.h"
 #include "os/cpu_os.h"
 #include "tools/kclient_async.h"
 #include "tools/route.h"
@@ -15,6 +16,7 @@
 #define ID_TRIES 50			/* 5 s */
 #define PRODUCE_VERSION 9
 #define QUEUE_BATCHES 5			/* of so many, a broker recognizes a repetition */
+#define KNOWN_US 1000000		/* far less than any producer.id.expiration.ms */
 #define ROUND_BYTES (16 << 20)		/* before compression */
 #define REQUEST_BYTES (1 << 20)		/* a request takes no further batch beyond this */
 
@@ -23,6 +25,7 @@ struct queued_batch {
 	int32_t records;
 	struct line_range lines;
 	bool is_delivered;
+	bool may_be_stored;		/* it was sent, and no response has ruled that out */
 };
 
 struct batch_list {
@@ -33,7 +36,7 @@ struct batch_list {
 struct send_queue {
 	struct batch_list sent, waiting;	/* in the round that is under way, and for the next one */
 	int32_t sequence;		/* of the next record */
-	bool is_known;			/* the leader has a batch of this producer */
+	uint64_t known_until_us;	/* the leader has a batch of this producer, and has not expired it */
 };
 
 struct round_request {
@@ -52,6 +55,17 @@ struct round {
 };
 
 /* ---- one batch ---- */
+
+static uint64_t now_us(void)
+{
+	return clock_os()->mono_us(clock_os());
+}
+
+/* A timeout, a leader change or too few replicas can also be reported after the append. */
+static bool is_final_refusal(int16_t code)
+{
+	return code != KAFKA_NONE && code != KAFKA_UNKNOWN_SERVER_ERROR && !kafka_error_retriable(code);
+}
 
 /* With acks=0 no error tells of a new leader, so the leaders are looked up every second. */
 static void refresh_leaders(struct sender *s, struct kafka_route *route)
@@ -75,7 +89,7 @@ static int report_refusal(struct line_range lines, int16_t code, struct str mess
 }
 
 /* Again and again while the broker or the partition's leader is away. */
-static int send_batch(struct sender *s, int32_t part, const struct queued_batch *batch)
+static int send_batch(struct sender *s, int32_t part, struct queued_batch *batch)
 {
 	struct kafka_route route = route_to_partition(s->topic, part);
 	struct produce_request q;
@@ -107,6 +121,7 @@ static int send_batch(struct sender *s, int32_t part, const struct queued_batch 
 		a = r.responses[0].partition_responses;
 		code = a->error_code;
 	}
+	batch->may_be_stored |= err != OK || !is_final_refusal(code);
 	if (err != OK || (!a && code == 0 && s->acks != 0))
 		return kc_fail(s->k, "cannot produce", err != OK ? err : E_BAD);
 	if (code != 0 && code != KAFKA_DUPLICATE_SEQUENCE_NUMBER)
@@ -118,14 +133,14 @@ static int send_batch(struct sender *s, int32_t part, const struct queued_batch 
 
 /*
  * A batch may follow one whose fate is unknown only if the leader would refuse it out of order. For that it must know
- * the producer: it takes any sequence number from a new one.
+ * the producer: it takes any sequence number from a new one, and forgets one that is idle.
  */
-static int32_t count_sendable(const struct sender *s, const struct send_queue *queue)
+static int32_t count_sendable(const struct sender *s, const struct send_queue *queue, uint64_t now)
 {
 	/* With acks=0 nothing is waited for. With acks=all and no id, nothing may be sent twice. */
 	if (s->acks == 0 || (s->acks == -1 && s->id < 0))
 		return 0;
-	return s->id >= 0 && queue->is_known ? queue->sent.n : queue->sent.n > 0;
+	return s->id >= 0 && now < queue->known_until_us ? queue->sent.n : queue->sent.n > 0;
 }
 
 static struct round_request *find_request(struct sender *s, struct round *round, int32_t leader, int32_t place)
@@ -140,9 +155,11 @@ static struct round_request *find_request(struct sender *s, struct round *round,
 
 static void plan_round(struct sender *s, struct round *round)
 {
+	uint64_t now = now_us();
+
 	for (int32_t place = 0; place < QUEUE_BATCHES; place++)
 		for (int32_t part = 0; part < s->parts; part++) {
-			bool is_sent = place < count_sendable(s, &s->queues[part]);
+			bool is_sent = place < count_sendable(s, &s->queues[part], now);
 			int32_t leader = is_sent ? kc_leader(s->k, s->topic, part) : KC_ANY;
 
 			if (leader == KC_ANY)
@@ -153,6 +170,7 @@ static void plan_round(struct sender *s, struct round *round)
 			vector_push(r->topic.partition_data, r->topic.partition_data_n, r->capacity,
 				    (struct produce_request_partition_produce_data){ .index = part, .records = data });
 			r->bytes += (size_t)data.len;
+			s->queues[part].sent.v[place].may_be_stored = true;
 		}
 }
 
@@ -165,8 +183,12 @@ static void on_round_response(void *ctx, const void *message)
 		const struct produce_response_partition_produce_response *a =
 			&response->responses[0].partition_responses[i];
 
-		if (a->error_code == KAFKA_NONE && a->index >= 0 && a->index < r->s->parts)
-			r->s->queues[a->index].sent.v[r->place].is_delivered = true;
+		if (a->index < 0 || a->index >= r->s->parts)
+			continue;
+		struct queued_batch *batch = &r->s->queues[a->index].sent.v[r->place];
+
+		batch->is_delivered = a->error_code == KAFKA_NONE;
+		batch->may_be_stored = !is_final_refusal(a->error_code);
 	}
 }
 
@@ -217,7 +239,9 @@ static int empty_list(struct sender *s, int32_t part, struct batch_list *list, i
 		if (batch->is_delivered) {
 			s->sent += (uint64_t)batch->records;
 			s->batches++;
-			s->queues[part].is_known = true;
+			s->queues[part].known_until_us = now_us() + KNOWN_US;
+		} else if (batch->may_be_stored) {
+			s->unknown += (uint64_t)batch->records;
 		}
 		mem_free((void *)(uintptr_t)batch->data.p);
 	}

@@ -28,6 +28,7 @@ struct sender {
 	unsigned codec;
 
 	uint64_t sent, batches;		/* records and batches that were acknowledged */
+	uint64_t unknown;		/* after a failure: further records that may have been stored */
 
 	/* private */
 	unsigned cpus;			/* that compress */

@@ -2,11 +2,12 @@
 import json
 import random
 import subprocess
+import time
 
 import pytest
 
 from harness import logins
-from harness.cluster import BUILD
+from harness.cluster import BUILD, wait_for
 from harness.metrics import scrape, total
 from harness.timing import scaled
 
@@ -53,8 +54,41 @@ def test_the_round_that_was_queued_behind_a_refused_batch_is_not_sent(replicated
     lines = "".join(f"{'x' * 2000 if n == 12 else n}\n" for n in range(100))
     result = cluster.moldau("produce", "t", "--batch", "1", stdin=lines, check=False)
     assert result.returncode == 1 and "line 13 was refused" in result.stderr, result.stderr
-    assert "sent 12 records" in result.stderr, result.stderr
+    assert "sent 12 records" in result.stderr and "may have been stored" not in result.stderr, result.stderr
     assert [record["value"] for record in read(cluster, "t")] == [str(n) for n in range(12)]
+
+
+def start_with_one_record(cluster, *options):
+    command = [f"{BUILD}/moldau", "produce", "t", "--batch", "1", "--output", "json", *options,
+               *logins.command_options(cluster.brokers[1].address)]
+    producer = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    producer.stdin.write("first\n")
+    producer.stdin.flush()
+    wait_for("the first record", lambda: read(cluster, "t"))
+    return producer
+
+
+def test_nothing_is_stored_behind_a_refused_batch_after_the_producer_has_expired(replicated):
+    cluster = replicated(brokers=1, plaintext=True,
+                         settings={"producer.id.expiration.ms": 2000, "log.retention.check.interval.ms": 1000})
+    cluster.create_topic("t", configs={"max.message.bytes": "1000"})
+    with start_with_one_record(cluster) as producer:
+        time.sleep(6)
+        summary, said = producer.communicate("x" * 2000 + "\n" + "later\n" * 30, timeout=scaled(60))
+    assert producer.returncode == 1 and "line 2 was refused" in said, said
+    assert json.loads(summary) == {"sent": 1, "batches": 1, "unknown": 0}
+    assert [record["value"] for record in read(cluster, "t")] == ["first"]
+
+
+def test_a_record_whose_response_timed_out_is_reported_as_unknown(replicated):
+    cluster = replicated(brokers=1, plaintext=True)
+    cluster.create_topic("t")
+    with start_with_one_record(cluster, "--timeout", "3") as producer:
+        cluster.brokers[1].freeze()
+        summary, said = producer.communicate("second\n", timeout=scaled(60))
+    cluster.brokers[1].thaw()
+    assert producer.returncode != 0 and "may have been stored: 1." in said, said
+    assert json.loads(summary) == {"sent": 1, "batches": 1, "unknown": 1}
 
 
 @pytest.mark.parametrize("codec", ["gzip", "snappy", "lz4", "zstd"])
