@@ -61,7 +61,8 @@ def test_the_round_that_was_queued_behind_a_refused_batch_is_not_sent(replicated
 def start_with_one_record(cluster, *options):
     command = [f"{BUILD}/moldau", "produce", "t", "--batch", "1", "--output", "json", *options,
                *logins.command_options(cluster.brokers[1].address)]
-    producer = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    producer = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                                text=True)
     producer.stdin.write("first\n")
     producer.stdin.flush()
     wait_for("the first record", lambda: read(cluster, "t"))
