@@ -1,1 +1,2 @@
-run "benchmarks beside the last release" bench/bench regress "$(tests/upgrade/last-release)" && grep '^|' "$log"
+run "benchmarks beside the last release" bench/bench regress --stop-early "$(tests/upgrade/last-release)" &&
+	grep '^|' "$log"
