@@ -27,6 +27,7 @@ start_release_lane() {	# start_release_lane LANE NICENESS LIST: those parts of t
 	[ -z "$lane_parts" ] || start_lane "$1" "$2" "$lane_parts" run_release_parts $lane_parts
 }
 run_release() {
+	export RELEASE_CFLAGS="-O2 -g1"	# as for "regress", so that ccache compiles the last release only once
 	start_release_lane clients 0 "$client_parts"
 	start_release_lane computing 19 "$computing_parts"
 	for part in $parts; do
