@@ -18,7 +18,7 @@ judge_release() {
 # One after the other, the parts would take too long, although most of them mainly wait for servers. So two more lanes
 # run in the background.
 computing_parts="simulators mutants lint"	# at the lowest priority, on the CPU time that the others leave
-client_parts="steady clients registry tools"
+client_parts="migration steady clients registry tools kubernetes"
 idle_part=regress				# it measures, so it waits until the lanes have ended
 
 run_release_parts() { for part in "$@"; do run_release_part "$part"; done; }
