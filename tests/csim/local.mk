@@ -66,12 +66,21 @@ tests_csim_scripted_plays_SOURCES += src/controller/loss.c src/broker/coordinato
 	src/broker/fetcher/replica.c src/controller/restore.c src/controller/partition.c
 tests_csim_scripted_plays_SOURCES += tests/unit/broker/test_time_plan.c src/broker/agent/time/plan.c \
 	tests/unit/part/test_eviction.c src/wire/batch.c
-tests_csim_scripted_plays_SOURCES += src/wire/batch_cursor.c src/meta/origin.c
+tests_csim_scripted_plays_SOURCES += src/wire/batch_cursor.c src/meta/origin.c tests/unit/quorum/test_node.c
 tests_csim_scripted_plays_CPPFLAGS = $(AM_CPPFLAGS) -DMUTANTS
 tests_csim_scripted_plays_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion -Wno-unused-function
 tests_csim_scripted_plays_LDADD = src/broker/libtier.a $(STORE_LIBS) $(TIER_FORMAT_LIBS) src/group/libgroup.a \
+	src/quorum/libnodem.a src/sim/libsim.a \
 	src/broker/libfetcher.a $(WORKER_LIBS) src/part/libpartm.a $(CONTROLLER_LIBS) $(CLIENT_LIBS) $(AUTH_LIBS) \
 	src/ipc/libipc.a src/base/libmutant.a $(BASE_LIBS) $(CRITERION_LIBS)
+# The worker's tests replace the image with a fake, so they need a program of their own.
+check_PROGRAMS += tests/csim/scripted/worker_plays
+tests_csim_scripted_worker_plays_SOURCES = tests/unit/broker/test_worker_followers.c tests/torture/mutant_env.c \
+	src/broker/worker/api/fetch_read.c
+tests_csim_scripted_worker_plays_CPPFLAGS = $(tests_csim_scripted_plays_CPPFLAGS)
+tests_csim_scripted_worker_plays_CFLAGS = $(tests_csim_scripted_plays_CFLAGS)
+tests_csim_scripted_worker_plays_LDFLAGS = $(tests_unit_test_worker_followers_tap_LDFLAGS)
+tests_csim_scripted_worker_plays_LDADD = src/base/libmutant.a $(tests_unit_test_worker_tap_LDADD)
 TESTS += tests/csim/scripted/run.sh
 endif
 dist_noinst_SCRIPTS += tests/csim/scripted/run.sh

@@ -90,6 +90,7 @@ check_PROGRAMS += tests/unit/test_worker_followers.tap
 TESTS += tests/unit/test_worker_followers.tap
 tests_unit_test_worker_followers_tap_SOURCES = %D%/broker/test_worker_followers.c %D%/worker_ask.h
 tests_unit_test_worker_followers_tap_CFLAGS = $(AM_CFLAGS) $(CRITERION_CFLAGS) -Wno-conversion
+tests_unit_test_worker_followers_tap_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=image_part
 tests_unit_test_worker_followers_tap_LDADD = $(tests_unit_test_worker_tap_LDADD)
 check_PROGRAMS += tests/unit/test_worker_reads.tap
 TESTS += tests/unit/test_worker_reads.tap

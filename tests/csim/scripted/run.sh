@@ -4,7 +4,11 @@
 unset CRITERION_OUTPUTS
 status=0
 play() {	# play BUG TEST
-	MOLDAU_MUTANT=$1 tests/csim/scripted/plays --filter "$2" </dev/null 2>&1
+	case $2 in
+	worker_*) program=worker_plays ;;
+	*) program=plays ;;
+	esac
+	MOLDAU_MUTANT=$1 "tests/csim/scripted/$program" --filter "$2" </dev/null 2>&1
 }
 while read -r bug test; do
 	if ! play NONE "$test"; then
@@ -67,5 +71,9 @@ DOUBTFUL_REPORT_COUNTS       elections/a_doubtful_candidate_does_not_count_but_m
 DOUBTFUL_COPY_COUNTS         elections/a_doubtful_copy_counts_as_missing
 DOUBT_ASKS_NO_OTHERS         elections/a_doubtful_last_candidate_waits_for_every_replica
 DOUBT_NEEDS_LEVEL            elections/before_the_finalization_a_doubtful_replica_counts_as_a_lost_disk
+EMPTY_FOLLOWER_TRUSTED       worker_followers/an_unknown_empty_follower_restarts_at_the_log_start
+LATE_ATTACH                  node/a_late_attachment_does_not_take_a_session_from_its_client
+NO_CLOCK_BEFORE_APPEND       node/a_new_leader_asks_again_for_a_clock_that_was_lost
+EARLY_CLOCK_UNCOUNTED        node/a_founder_counts_a_clock_that_came_before_the_members
 END
 exit $status

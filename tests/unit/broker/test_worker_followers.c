@@ -1,4 +1,4 @@
-/* test_worker_followers.c - a leader's worker and its follower: durable offsets, fairness, and spaced rounds. */
+/* test_worker_followers.c - a leader's worker and its follower: durable offsets, fairness, and empty logs. */
 #include "tests/unit/worker_ask.h"
 
 #include "part/role.h"
@@ -11,12 +11,34 @@ static struct we e;
 static struct net_conn *follower;
 static struct fetch_response response;
 static int32_t session_epoch;
+static int32_t last_fetched_epoch = -1;	/* of partition 0; -1: the follower's log is empty */
+static int64_t broker_epoch = 1;
+static enum { IN_ISR, IN_ELR, IN_LAST_KNOWN_ELR, NO_CANDIDATE } standing;
+
+__typeof__(image_part) fake_image_part __asm__("__real_image_part");
+__typeof__(image_part) image_part_with_standing __asm__("__wrap_image_part");
+
+/* The worker calls this instead of image_part(), whose fake has every follower in the ISR. */
+bool image_part_with_standing(const struct image *im, const struct image_topic *t, int32_t partition,
+			      struct image_part *ret)
+{
+	if (!fake_image_part(im, t, partition, ret))
+		return false;
+	if (standing != IN_ISR)
+		ret->isr_n = 1;
+	ret->elr = ret->last_known_elr = &fi_self[1];
+	ret->elr_n = standing == IN_ELR;
+	ret->last_known_elr_n = standing == IN_LAST_KNOWN_ELR;
+	return true;
+}
 
 static void start_leader(void)
 {
 	struct part_assignment lead = { .role = { .kind = PART_LEADER, .leader_epoch = 3, .durability = PART_QUORUM },
 					.min_isr = 2, .followers_n = 1, .followers = { 2 }, .in_sync = 1 };
 
+	if (standing != IN_ISR)
+		lead.in_sync = 0;
 	we_up(&e);
 	begin();
 	we_topic(&e, "followed", PARTITIONS, PART_QUORUM);
@@ -60,9 +82,10 @@ static void fetch(int64_t offset, int64_t durable, int32_t max_bytes)
 	}
 	p[0].fetch_offset = offset;
 	p[0].durable_offset = durable;
+	p[0].last_fetched_epoch = last_fetched_epoch;
 	wire_init(&wire_fetch_request, &m);
 	m.replica_state.replica_id = 2;
-	m.replica_state.replica_epoch = 1;
+	m.replica_state.replica_epoch = broker_epoch;
 	m.topics = &t;
 	m.topics_n = 1;
 	m.max_bytes = max_bytes;
@@ -74,12 +97,19 @@ static void fetch(int64_t offset, int64_t durable, int32_t max_bytes)
 	cr_assert_eq(response.error_code, KAFKA_NONE);
 }
 
-static int32_t bytes_fetched(int partition)
+static const struct fetch_response_partition_data *response_of(int partition)
 {
 	for (int32_t i = 0; response.responses_n > 0 && i < response.responses[0].partitions_n; i++)
 		if (response.responses[0].partitions[i].partition_index == partition)
-			return response.responses[0].partitions[i].records.len;
-	return 0;
+			return &response.responses[0].partitions[i];
+	return NULL;
+}
+
+static int32_t bytes_fetched(int partition)
+{
+	const struct fetch_response_partition_data *p = response_of(partition);
+
+	return p ? p->records.len : 0;
 }
 
 Test(worker_followers, only_the_durable_offset_of_a_fetch_commits_records)
@@ -125,5 +155,82 @@ Test(worker_followers, no_append_waits_for_later_ones)
 		produce(0, -1, 1);
 		cr_assert_eq(view_of(0).end, i);
 	}
+	end(&e);
+}
+
+/* Offsets 0 to 4 and 5 to 9, in two batches. */
+static void start_leader_with_records(void)
+{
+	start_leader();
+	produce(0, 1, 5);
+	produce(0, 1, 5);
+}
+
+static int64_t counted_end(void)
+{
+	struct part_follower_view v[PART_FOLLOWERS_MAX];
+
+	cr_assert_eq(part_get_followers(e.env.table, e.im.t[TOPIC].slot[0], 0, v), 1);
+	return v[0].end;
+}
+
+static void expect_restart(int64_t offset)
+{
+	int64_t before = counted_end();
+
+	fetch(offset, -1, 1 << 20);
+	cr_expect_eq(counted_end(), before, "the follower counts as having records that it never fetched");
+	const struct fetch_response_partition_data *p = response_of(0);
+
+	cr_assert_not_null(p);
+	cr_expect_eq(p->error_code, KAFKA_OFFSET_OUT_OF_RANGE, "the follower is not restarted");
+	cr_expect_eq(p->log_start_offset, 0);
+	cr_expect_eq(bytes_fetched(0), 0);
+}
+
+static void expect_records(int64_t offset)
+{
+	fetch(offset, -1, 1 << 20);
+	cr_expect_gt(bytes_fetched(0), 0, "at offset %d, standing %d", (int)offset, standing);
+	cr_expect_eq(counted_end(), offset);
+}
+
+/* ISR-9. An unclean election has left the follower no candidate. Its own records below offset 5 have expired. */
+Test(worker_followers, an_unknown_empty_follower_restarts_at_the_log_start)
+{
+	standing = NO_CANDIDATE;
+	start_leader_with_records();
+	expect_restart(5);
+	expect_records(0);
+	end(&e);
+}
+
+Test(worker_followers, an_empty_follower_is_known_from_its_first_fetch_until_its_broker_restarts)
+{
+	standing = NO_CANDIDATE;
+	start_leader_with_records();
+	expect_records(0);
+	expect_records(5);
+	broker_epoch++;
+	expect_restart(10);
+	end(&e);
+}
+
+Test(worker_followers, an_empty_candidate_is_not_restarted)
+{
+	for (standing = IN_ISR; standing < NO_CANDIDATE; standing++) {
+		response.session_id = session_epoch = 0;
+		start_leader_with_records();
+		expect_records(5);
+		end(&e);
+	}
+}
+
+Test(worker_followers, an_unknown_follower_with_a_matching_epoch_is_not_restarted)
+{
+	standing = NO_CANDIDATE;
+	last_fetched_epoch = 3;
+	start_leader_with_records();
+	expect_records(5);
 	end(&e);
 }

@@ -5,16 +5,20 @@
 
 #include "base/be.h"
 #include "base/mem.h"
+#include "quorum/native/serve_in.h"
 #include "quorum/node/node_in.h"
 #include "sim/sim.h"
 #include "sim/sim_net.h"
 
-#define NODES 2
+#define NODES 2				/* in most tests */
+#define MACHINES 3
+#define CLIENT MACHINES			/* the host of the native protocol's client */
 
 struct machine {
 	struct sim_fs *fs;
 	struct sim_disk disk;
 	struct node *node;
+	struct serve *serve;		/* NULL: it has no native port */
 	char cluster[24];
 	uint16_t level;			/* of its release */
 	int refusals;			/* lines in its log that tell the operator to stop all nodes */
@@ -23,7 +27,8 @@ struct machine {
 static struct world {
 	struct sim sim;
 	struct sim_network net;
-	struct machine m[NODES];
+	struct machine m[MACHINES];
+	uint32_t founders;		/* so many nodes found the quorum together; 0: see up() */
 } w;
 
 static void run(void *ctx, struct sim_host *h, void (*fn)(void *arg), void *arg)
@@ -35,8 +40,11 @@ static void run(void *ctx, struct sim_host *h, void (*fn)(void *arg), void *arg)
 
 static void accept_conn(void *ctx, struct sim_host *h, int fd, uint32_t from)
 {
-	(void)ctx, (void)from;
-	node_accept(w.m[h->number].node, fd);
+	(void)ctx;
+	if (from == CLIENT)
+		serve_accept(w.m[h->number].serve, fd);
+	else
+		node_accept(w.m[h->number].node, fd);
 }
 
 static void on_fatal(void *user, const char *what, int err)
@@ -62,7 +70,7 @@ static void begin(void)
 	sim_network_init(&w.net, &w.sim, &plain);
 	w.net.run = run;
 	w.net.accept = accept_conn;
-	for (uint32_t i = 0; i < NODES; i++)
+	for (uint32_t i = 0; i < MACHINES; i++)
 		w.m[i].fs = sim_fs_new(&w.sim);
 }
 
@@ -70,13 +78,14 @@ static void begin(void)
 static struct node *up(uint32_t i, bool alone, bool observer)
 {
 	static const char *const join[] = { "n0:1" };
-	static const char *const address[NODES] = { "n0:1", "n1:1" };
+	static const char *const address[MACHINES] = { "n0:1", "n1:1", "n2:1" };
+	static const struct node_peer voters[MACHINES] = { { 0, "n0:1" }, { 1, "n1:1" }, { 2, "n2:1" } };
 	struct sim_host *h = &w.net.host[i];
 	struct machine *m = &w.m[i];
 	struct node_config c = { .dir = "/q", .id = i, .cluster_id = m->cluster, .snapshot_log_bytes = 1u << 20,
 		.seed = rng_next(&w.sim.rng), .disk_id = 100 + i, .address = address[i], .on_fatal = on_fatal,
 		.join = join, .njoin = alone ? 0 : 1, .observer = observer, .level = m->level, .on_log = on_log,
-		.user = m };
+		.user = m, .voters = voters, .nvoters = w.founders };
 	char why[300] = "";
 
 	memcpy(m->cluster, alone ? "AAAAAAAAAAAAAAAAAAAAAA" : "", alone ? 23 : 1);
@@ -94,11 +103,15 @@ static void down(uint32_t i)
 	w.m[i].node = NULL;
 	sim_host_down(&w.net.host[i], false);
 	sim_disk_reset(&w.m[i].disk);
+	if (w.m[i].serve)
+		feed_release(&w.m[i].serve->feed);
+	mem_free(w.m[i].serve);
+	w.m[i].serve = NULL;
 }
 
 static void end(void)
 {
-	for (uint32_t i = 0; i < NODES; i++) {
+	for (uint32_t i = 0; i < MACHINES; i++) {
 		if (w.m[i].node)
 			down(i);
 		sim_fs_free(w.m[i].fs);
@@ -339,5 +352,204 @@ Test(node, the_trees_clock_is_set_back_when_it_was_ahead)
 		cr_assert(sim_step(&w.sim));
 	cr_expect(coord_time_ms(node_coord(n)) < ahead - day + 11000);
 	cr_expect(node_time_ms(n) >= coord_time_ms(node_coord(n)) && node_time_ms(n) < ahead - day + 11000);
+	end();
+}
+
+/* ---- liveness connections: serve.h V6 ---- */
+
+static int64_t session;
+static uint8_t password[16];
+static int response_err;
+
+static void on_response(void *user, struct net_conn *c, uint8_t *frame, uint32_t len)
+{
+	struct net *net = user;
+	struct mp_reader m = mp_of(frame, len);
+
+	(void)c;
+	mp_array(&m);
+	int64_t type = mp_int(&m);
+
+	if (type != QF_EXPIRED) {
+		mp_int(&m);
+		response_err = (int)mp_int(&m);
+	}
+	if (type == QF_HELLO && response_err == OK) {
+		mp_int(&m);
+		mp_str(&m);
+		session = mp_int(&m);
+		memcpy(password, mp_bin(&m).p, sizeof password);
+	}
+	net->calls->frame_free(net, frame);
+}
+
+static void ignore_event(void *user, struct net_conn *c, int err)
+{
+	(void)user, (void)c, (void)err;
+}
+
+static struct net_conn *dial(const char *address)
+{
+	static const struct net_events events = { .on_frame = on_response, .on_close = ignore_event,
+						  .on_connect = ignore_event };
+	struct net *net = &w.net.host[CLIENT].net;
+	struct net_conn *c;
+
+	cr_assert_eq(net->calls->connect(net, address, &events, net, QF_FRAME_MAX, &c), OK);
+	run_for(100000);
+	return c;
+}
+
+/* Sends a HELLO or a LIVENESS for the session, and returns the error in the response. */
+static int request(struct net_conn *c, enum qf_type type)
+{
+	struct sim_host *h = &w.net.host[CLIENT];
+	struct buf b;
+
+	buf_init(&b, 1024);
+	buf_be32(&b, 0);
+	mp_put_array(&b, type == QF_HELLO ? 8 : 4);
+	mp_put_int(&b, type);
+	mp_put_int(&b, 0);
+	if (type == QF_HELLO) {
+		mp_put_int(&b, QF_PROTOCOL);
+		mp_put_str(&b, STR_NULL);
+		mp_put_str(&b, STR("test"));
+	}
+	mp_put_int(&b, session);
+	mp_put_bin(&b, password, sizeof password);
+	if (type == QF_HELLO)
+		mp_put_int(&b, 600000);		/* no timeout ends the session during a test */
+	be32_put(b.p, (uint32_t)b.len - 4);
+	h->net.calls->send(c, &(struct net_piece){ .kind = NET_MEM, .mem = b.p, .len = b.len }, 1);
+	sim_host_turn(h);
+	response_err = 1;
+	run_for(1000000);
+	buf_release(&b);
+	cr_assert_neq(response_err, 1, "no response");
+	return response_err;
+}
+
+/* Opens the session at that node or moves it there. Returns a liveness connection that has sent nothing yet. */
+static struct net_conn *visit(const char *address)
+{
+	cr_assert_eq(request(dial(address), QF_HELLO), OK);
+	return dial(address);
+}
+
+static bool session_outlives(struct net_conn *c)
+{
+	struct sim_host *h = &w.net.host[CLIENT];
+
+	h->net.calls->close(c);
+	sim_host_turn(h);
+	run_for(1000000);
+	return coord_session(node_coord(w.m[0].node), session) != NULL;
+}
+
+static void make_password(void *p, uint32_t len)
+{
+	memset(p, 'p', len);
+}
+
+/* Returns the liveness connection that holds the session at node 0. */
+static struct net_conn *begin_with_session(void)
+{
+	begin();
+	for (uint32_t i = 0; i < NODES; i++) {
+		struct sim_host *h = &w.net.host[i];
+		struct machine *m = &w.m[i];
+		struct serve_config c = { .cluster_id = m->cluster, .on_log = on_log, .random = make_password,
+					  .user = m };
+
+		m->serve = serve_new(restart_at_level(i, 0), &h->net, &h->loop, &h->clock, &c);
+	}
+	sim_host_up(&w.net.host[CLIENT]);
+	struct net_conn *holder = visit("n0:1");
+
+	cr_assert_eq(request(holder, QF_LIVENESS), OK);
+	return holder;
+}
+
+static void end_with_client(void)
+{
+	sim_host_down(&w.net.host[CLIENT], false);
+	run_for(1000000);
+	end();
+}
+
+/* The client reconnects to node 0, gives up, and moves to node 1. Only then does its request reach node 0. */
+Test(node, a_late_attachment_does_not_take_a_session_from_its_client)
+{
+	begin_with_session();
+	struct net_conn *late = visit("n0:1");
+	struct net_conn *holder = visit("n1:1");
+
+	cr_assert_eq(request(holder, QF_LIVENESS), OK);
+	cr_expect_eq(request(late, QF_LIVENESS), E_AGAIN, "the late attachment is accepted");
+	cr_assert(session_outlives(late), "the session has ended, although its client lives");
+	cr_expect_not(session_outlives(holder));
+	end_with_client();
+}
+
+Test(node, an_attachment_that_nothing_has_overtaken_moves_the_session)
+{
+	struct net_conn *old = begin_with_session();
+	struct net_conn *holder = visit("n1:1");
+
+	cr_assert_eq(request(holder, QF_LIVENESS), OK);
+	cr_assert(session_outlives(old));
+	cr_expect_not(session_outlives(holder));
+	end_with_client();
+}
+
+/* ---- the clocks of a new leader: Q16 in the simulator ---- */
+
+/* Returns the first node that serves. loses_clocks: no response with a clock reaches a node before it leads. */
+static struct node *await_leader(bool loses_clocks)
+{
+	for (;;) {
+		cr_assert(sim_step(&w.sim) && w.sim.now_us < 10000000, "nobody leads");
+		for (uint32_t i = 0; i < w.founders; i++) {
+			struct node *n = w.m[i].node;
+
+			if (node_serves(n))
+				return n;
+			if (loses_clocks && n->raft.role != RAFT_LEADER)
+				n->clocks = (struct node_clocks){ .asked_ms = n->clocks.asked_ms };
+		}
+	}
+}
+
+Test(node, a_new_leader_asks_again_for_a_clock_that_was_lost)
+{
+	begin();
+	w.founders = 2;
+	up(0, true, false);
+	up(1, true, false);
+	struct node *leader = await_leader(true);
+
+	cr_expect_eq(leader->clocks.vote.heard, 2, "it serves without the clocks of a majority");
+	end();
+}
+
+/* It hears node 1's clock while it waits for node 2. It serves before its next tick, and without node 2's clock. */
+Test(node, a_founder_counts_a_clock_that_came_before_the_members)
+{
+	begin();
+	w.founders = 3;
+	struct node *founder = up(0, true, false);
+
+	up(1, true, false);
+	run_for(1000000);
+	node_ask_for_clock(founder, w.m[1].node->raft.id);
+	run_for(100000);
+	founder->loop->calls->timer_stop(founder->loop, &founder->tick);
+	up(2, true, false);
+	while (!founder->born)
+		cr_assert(sim_step(&w.sim) && w.sim.now_us < 10000000, "no quorum is founded");
+	w.net.faults.cut[2][0] = true;
+	cr_assert(await_leader(false) == founder);
+	cr_expect_eq(founder->clocks.vote.heard, 2, "it serves without the clocks of a majority");
 	end();
 }
