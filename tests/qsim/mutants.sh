@@ -1,7 +1,7 @@
 #!/bin/sh
 # mutants.sh [RUN] - each planted bug must be found by the simulator of the quorum: tests/sim/mutants.sh tells how.
-# What a directed schedule shows is in tests/scenario (lines "mutant"); in the end every bug that the sources plant must
-# have somebody who finds it.
+# What a directed schedule shows is in tests/scenario (lines "mutant") or tests/csim/scripted/run.sh; in the end every
+# bug that the sources plant must have somebody who finds it.
 run=${1:-tests/qsim/run}
 list() {
 	cat <<-END
@@ -38,8 +38,6 @@ list() {
 	STRANGER_UNANSWERED     600    Q10
 	TRUSTS_CACHE            2000   Q10 Q3 Q1
 	RECOVERED_EARLY         300    Q3
-	NO_CLOCK_BEFORE_APPEND  10000  Q16
-	EARLY_CLOCK_UNCOUNTED   5000   Q16
 	END
 }
 zookeeper() {
@@ -63,7 +61,6 @@ liveness() {
 	ALONE_BEATS             400    Q10
 	OLD_HOLDER_ENDS         30     Q14
 	CLOSING_IS_OVER         3000   Q14
-	LATE_ATTACH             6800   Q14
 	END
 }
 late_clients() {
@@ -78,5 +75,6 @@ list | "$(dirname "$0")/../sim/each_mutant.sh" "$run" || exit 1
 cd "$(dirname "$0")/../.." || exit 1
 for mutant in $(sed -n 's/.*[^a-z_]mutant(\([A-Z_]*\)).*/\1/p' $(find src/raft src/quorum src/coord -name "*.c")); do
 	{ list; zookeeper; liveness; late_clients; } | grep -q "^$mutant " || grep -q "^mutant $mutant " tests/scenario/*.txt ||
-		grep -q "^$mutant " tests/jepsen/mutants.sh || { echo "UNSOUGHT: $mutant"; exit 1; }
+		grep -q "^$mutant " tests/jepsen/mutants.sh tests/csim/scripted/run.sh ||
+		{ echo "UNSOUGHT: $mutant"; exit 1; }
 done
