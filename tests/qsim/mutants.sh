@@ -75,6 +75,6 @@ list | "$(dirname "$0")/../sim/each_mutant.sh" "$run" || exit 1
 cd "$(dirname "$0")/../.." || exit 1
 for mutant in $(sed -n 's/.*[^a-z_]mutant(\([A-Z_]*\)).*/\1/p' $(find src/raft src/quorum src/coord -name "*.c")); do
 	{ list; zookeeper; liveness; late_clients; } | grep -q "^$mutant " || grep -q "^mutant $mutant " tests/scenario/*.txt ||
-		grep -q "^$mutant " tests/jepsen/mutants.sh tests/csim/scripted/run.sh ||
+		grep -q "^[[:blank:]]*$mutant " tests/jepsen/mutants.sh tests/csim/mutants.sh tests/csim/scripted/run.sh ||
 		{ echo "UNSOUGHT: $mutant"; exit 1; }
 done
