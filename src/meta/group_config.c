@@ -1,7 +1,7 @@
 /* group_config.c - see group_config.h. */
 #include "meta/group_config.h"
 
-#include "base/conf.h"
+#include "base/strings.h"
 
 #define BY_DURATION "by_duration:"
 #define DURATION_MS_MAX (INT64_C(1) << 60)
@@ -94,5 +94,17 @@ bool group_config_parse_delay(struct str text, int64_t *ret_ms)
 	if (conf_parse_int(conf_trim(text), ret_ms) && (*ret_ms == -1 || *ret_ms == 0 || *ret_ms >= DELAY_MS_MIN))
 		return true;
 	*ret_ms = 0;
+	return false;
+}
+
+bool group_protocol_is_offered(const struct conf *conf, const char *protocol)
+{
+	struct str list = conf_trim(str_of(conf_str(conf, "group.coordinator.rebalance.protocols"))), one;
+
+	if (list.len <= 0)
+		return true;
+	for (int32_t at = 0; conf_list_next(list, &at, &one);)
+		if (str_is_nocase(one, protocol))
+			return true;
 	return false;
 }

@@ -1,7 +1,8 @@
-/* group_config.h - the dynamic settings of consumer groups and share groups, stored at /config/groups/<key>. */
+/* group_config.h - the settings of consumer groups and share groups. Dynamic ones are at /config/groups/<key>. */
 #ifndef META_GROUP_CONFIG_H
 #define META_GROUP_CONFIG_H
 
+#include "base/conf.h"
 #include "base/str.h"
 #include "meta/image.h"
 
@@ -43,5 +44,10 @@ static inline struct str group_config_key(struct str group, char room[GROUP_CONF
 bool group_config_parse_reset(struct str text, enum image_reset *ret, int64_t *ret_ms);
 /* The same for delay.warning.ms. */
 bool group_config_parse_delay(struct str text, int64_t *ret_ms);
+/*
+ * Whether group.coordinator.rebalance.protocols lets a group begin to use "consumer" or "streams". So that the setting
+ * stops no running application, callers do not apply it to a group that has the protocol.
+ */
+bool group_protocol_is_offered(const struct conf *conf, const char *protocol);
 
 #endif

@@ -4,30 +4,17 @@
 
 #include "base/conf.h"
 #include "base/sip.h"
-#include "base/strings.h"
 #include "broker/coordinator/api_group.h"
 #include "broker/coordinator/pattern.h"
 #include "broker/security.h"
 #include "group/consumer.h"
+#include "meta/group_config.h"
 #include "meta/level.h"
 #include "wire/kafka_error.h"
 
 #define REGEX_MESSAGE_BYTES (PATTERN_ERROR_BYTES + 80)
 
 /* ---- requests ---- */
-
-/* So that the setting stops no running application, callers do not apply it to a group that has the protocol. */
-bool api_protocol_is_offered(const struct gproc *p, const char *protocol)
-{
-	struct str list = conf_trim(str_of(conf_str(p->env->conf, "group.coordinator.rebalance.protocols"))), one;
-
-	if (list.len <= 0)
-		return true;
-	for (int32_t at = 0; conf_list_next(list, &at, &one);)
-		if (str_is_nocase(one, protocol))
-			return true;
-	return false;
-}
 
 static void refuse_protocol(struct greq *q)
 {
@@ -50,7 +37,8 @@ void api_consumer_heartbeat_run(struct greq *q, struct gshard *sh)
 		return;
 	}
 	op->request = q->msg;
-	if (!shard_has_consumer_group(sh->s, op->request->group_id) && !api_protocol_is_offered(q->p, "consumer")) {
+	if (!shard_has_consumer_group(sh->s, op->request->group_id) &&
+	    !group_protocol_is_offered(q->p->env->conf, "consumer")) {
 		refuse_protocol(q);
 		return;
 	}

@@ -30,8 +30,6 @@ void api_delete_offsets_reply(struct greq *q, const struct offset_delete_op *op,
 
 /* api_consumer.c */
 void api_consumer_init(struct gproc *p);
-/* Whether group.coordinator.rebalance.protocols lets a group begin to use "consumer" or "streams". */
-bool api_protocol_is_offered(const struct gproc *p, const char *protocol);
 void api_consumer_heartbeat_run(struct greq *q, struct gshard *sh);
 void api_consumer_heartbeat_fail(struct greq *q, int16_t error);
 void api_consumer_describe(struct greq *q);

@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "broker/coordinator/api_group.h"
 #include "group/streams/streams.h"
+#include "meta/group_config.h"
 #include "meta/streams_config.h"
 #include "wire/kafka_error.h"
 
@@ -34,7 +35,8 @@ void api_streams_heartbeat_run(struct greq *q, struct gshard *sh)
 		return;
 	}
 	op->request = q->msg;
-	if (!shard_has_streams_group(sh->s, op->request->group_id) && !api_protocol_is_offered(q->p, "streams")) {
+	if (!shard_has_streams_group(sh->s, op->request->group_id) &&
+	    !group_protocol_is_offered(q->p->env->conf, "streams")) {
 		refuse_protocol(q);
 		return;
 	}

@@ -5,12 +5,13 @@
 #include "base/crc32c.h"
 #include "base/minmax.h"
 #include "base/mutant.h"
+#include "base/strings.h"
 #include "broker/mirror/check/inventory.h"
 #include "broker/mirror/copier.h"
 #include "group/mirrored_offset.h"
 #include "wire/kafka_error.h"
 
-#define LIST_GROUPS_VERSION 4
+#define LIST_GROUPS_VERSION 5		/* the first that tells a group's rebalance protocol */
 #define OFFSET_FETCH_VERSION 7		/* the last for a single group, and the first with require_stable */
 #define OFFSET_COMMIT_VERSION 10	/* by topic id, so that none reaches a later copy of the same name */
 #define GROUPS_MAX 100000
@@ -171,6 +172,7 @@ static void take_group(struct task *t, const struct list_groups_response_listed_
 	group->has_members = has_members(listed);
 	group->is_share_group = is_share_group(listed);
 	group->is_streams_group = str_is(listed->protocol_type, "streams");
+	group->is_consumer_group = str_is_nocase(listed->group_type, "consumer");
 	group->at_source.node = broker;
 }
 

@@ -92,6 +92,7 @@ struct task_group {			/* lasts from one round to the next */
 	char *name;
 	struct kafka_route at_source, here;
 	bool is_listed, is_share_group, is_streams_group;
+	bool is_consumer_group;		/* group.protocol=consumer [KIP-848] */
 	bool is_here, is_used_here, is_only_here;	/* by offsets_list_local_groups() */
 	struct group_comparison *comparison;	/* in a check; NULL: the source's offsets were not read */
 	const struct mirror_report_group *report;	/* in a check: the manager's; may be NULL */

@@ -263,6 +263,24 @@ def test_a_share_group_is_named_if_the_target_serves_none(source, replicated):
     assert mirror.json("promote", *accepted, "--accept", f"group:{topic}")["state"] == "promoted"
 
 
+@pytest.mark.parametrize("settings, is_refused", [
+    ({}, False), ({"kafka.version": "3.9"}, True), ({"group.coordinator.rebalance.protocols": "classic"}, True)])
+def test_a_group_is_named_if_the_target_refuses_its_rebalance_protocol(source, replicated, settings, is_refused):
+    mirror = Mirror(replicated(brokers=1, settings={**SMALL_INTERNAL_TOPICS, **settings}), unique("m"))
+    topic = add_topic(source, mirror.name)
+    classic, consumer = f"{topic}-classic", f"{topic}-consumer"
+    joined = call_coordinator(source, consumer, "ConsumerGroupHeartbeat", 1, member_id="m", member_epoch=0,
+                              rebalance_timeout_ms=60000, subscribed_topic_names=[topic], topic_partitions=[])
+    left = call_coordinator(source, consumer, "ConsumerGroupHeartbeat", 1, member_id="m", member_epoch=-1)
+    assert (joined["error_code"], left["error_code"]) == (0, 0)
+    for group in classic, consumer:
+        commit(source, group, topic, 4)
+    mirror.create(source)
+    for group in classic, consumer:
+        wait_committed(mirror.target, group, topic, 4)
+    assert find_groups(mirror) == ({consumer: "different"} if is_refused else {})
+
+
 def test_a_producer_that_writes_seldom_is_named_before_and_after_the_promotion(source, target, mirror):
     def write(topic, age_s):
         line = json.dumps({"value": "x", "timestamp": int((time.time() - age_s) * 1000)})

@@ -17,6 +17,7 @@
 #include "base/plural.h"
 #include "broker/mirror/check/inventory.h"
 #include "group/mirrored_offset.h"
+#include "meta/group_config.h"
 #include "wire/kafka_error.h"
 #include "wire/kafka_release.h"
 
@@ -244,6 +245,22 @@ static bool has_feature(const struct task *t, enum feature feature)
 	return feature_level(feature, release, lowered) > 0;
 }
 
+static bool accepts_protocol(const struct task *t, enum feature feature, const char *protocol)
+{
+	return has_feature(t, feature) && group_protocol_is_offered(t->process->env->conf, protocol);
+}
+
+static void add_refused_group(struct task *t, const struct task_group *group, const char *protocol, const char *release,
+			      enum feature feature)
+{
+	inventory_add(t, ITEM_GROUP, ITEM_DIFFERENT, str_of(group->name),
+		      "The group's offsets are copied, but this cluster refuses group.protocol=%s. That needs a "
+		      "kafka.version of %s or later, the feature %s, and its name in "
+		      "group.coordinator.rebalance.protocols. Change this cluster, or start the application here with "
+		      "group.protocol=classic.",
+		      protocol, release, feature_name(feature));
+}
+
 /* Any other may be pending, and must not hide one that is not. */
 static bool has_lasting_difference(const struct group_comparison *c)
 {
@@ -345,11 +362,10 @@ static void add_group(struct task *t, const struct task_group *group)
 	else if (has_no_offsets(group->comparison))
 		inventory_add(t, ITEM_GROUP, ITEM_EXCLUDED, name,
 			      "The group has no committed offsets in these topics.");
-	else if (group->is_streams_group && !has_feature(t, FEATURE_STREAMS))
-		inventory_add(t, ITEM_GROUP, ITEM_DIFFERENT, name,
-			      "The group's offsets are copied, but group.protocol=streams needs a finalized upgrade, a "
-			      "kafka.version of 4.2 or later, and the feature streams.version. Change this cluster, or "
-			      "start the application here with group.protocol=classic.");
+	else if (group->is_consumer_group && !accepts_protocol(t, FEATURE_GROUP, "consumer"))
+		add_refused_group(t, group, "consumer", "4.0", FEATURE_GROUP);
+	else if (group->is_streams_group && !accepts_protocol(t, FEATURE_STREAMS, "streams"))
+		add_refused_group(t, group, "streams", "4.2", FEATURE_STREAMS);
 	else if (group->is_share_group && !has_feature(t, FEATURE_SHARE))
 		inventory_add(t, ITEM_GROUP, ITEM_DIFFERENT, name,
 			      "This cluster serves no share groups, so the group's consumers cannot move. They need a "
