@@ -161,8 +161,9 @@ bool security_check_exposure(struct call *call, const json_t *before, const json
 	if (before && listeners_find_warning(before))
 		return true;
 	return call_fail(call, API_BAD_REQUEST, "publicAccess",
-			 "Public access with SCRAM or client certificates needs allow.everyone.if.no.acl.found=false. "
-			 "Add ACLs for your clients, and set that in the cluster's configuration.");
+			 "Public access with SCRAM, OAuth or client certificates needs "
+			 "allow.everyone.if.no.acl.found=false. Add ACLs for your clients, and set that in the "
+			 "cluster's configuration.");
 }
 
 bool security_check_spec(struct call *call, const json_t *spec)
