@@ -41,8 +41,12 @@ int part_view(struct part_table *t, uint32_t slot, const struct uuid *topic_id, 
 		local_start = atomic_load(&r->local_log_start);
 		role = atomic_load(&r->role);
 		part_peek(r, &p, &c);
-		/* The log start is raised first: a higher local start must not pass for records in the store. */
+		/*
+		 * A former leader's role must not go with a log that was truncated or replaced since. And the log start
+		 * is raised first: a higher local start must not pass for records in the store.
+		 */
 	} while ((!mutant(READER_NO_RECHECK) && atomic_load(&r->commit) != c) ||
+		 (!mutant(VIEW_KEEPS_ROLE) && atomic_load(&r->role) != role) ||
 		 (local_start > log_start && atomic_load(&r->log_start) != log_start));
 	if (!here(r, topic_id, partition))
 		return E_NOENT;

@@ -21,6 +21,7 @@
 #include "log/txn_sum.h"
 #include "part/create.h"
 #include "part/journal/journal.h"
+#include "part/role.h"
 #include "sim/sim.h"
 #include "sim/sim_disk.h"
 #include "sim/sim_lock.h"
@@ -770,6 +771,31 @@ static void journal_of_earlier_replica(struct rig *g)
 		g->broken = "W1";
 }
 
+static void follows_and_truncates(struct rig *g)
+{
+	struct part_assignment follower = { .role = { .kind = PART_FOLLOWER, .leader_epoch = 2 } };
+	struct part_table *t = enter(g, &g->storage);
+	uint64_t wake;
+
+	must(part_assign_role(t, g->slot, &follower, 1000) == OK);
+	must(part_truncate(t, g->slot, 2, 0, &wake) == OK);
+	leave(g);
+}
+
+/* A leader with that log would tell its consumers that their offsets are out of range. */
+static void deposed_while_viewed(struct rig *g)
+{
+	lead(g, &g->worker, 1);
+	append(g, -1, -1, 1, 200);
+	does = follows_and_truncates;
+	does_at = "peek_half";
+	struct part_view v = view(g);
+
+	must(!does_at);
+	if (v.leads && v.end != 1)
+		g->broken = "T7";
+}
+
 static const struct {
 	const char *mutant, *breaks;
 	void (*play)(struct rig *g);
@@ -792,6 +818,7 @@ static const struct {
 	{ "JOURNAL_INTO_NEW_TOPIC", "W1", journal_of_deleted_topic, 50 },
 	{ "JOURNAL_NEEDS_ID", "W1", journal_without_topic_id, 50 },
 	{ "JOURNAL_NOT_DISOWNED", "W1", journal_of_earlier_replica, 1 },
+	{ "VIEW_KEEPS_ROLE", "T7", deposed_while_viewed, 1 },
 };
 
 static const char *play(size_t i, const char *mutant)
