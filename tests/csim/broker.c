@@ -438,6 +438,17 @@ static void apply_effects(struct broker *b)
 		i = apply_effect(b, &b->policy.fx[i]) ? 0 : i + 1;
 }
 
+/* An agent that restarts before a new log directory is accepted cannot tell that its table has never been used. */
+static bool has_unaccepted_directory(struct broker *b)
+{
+	const struct meta_broker *known = meta_broker(world.meta, b->id);
+	struct log_dir_meta meta;
+
+	return known && log_dir_meta_read(&b->disk.disk, LOG_DIR, &meta) == OK &&
+	       !uuid_is_zero(&known->state.storage.directory) &&
+	       !uuid_eq(&known->state.storage.directory, &meta.dir_id);
+}
+
 static void on_tick(struct sim_event *e)
 {
 	struct broker *b = CONTAINER(e, struct broker, tick);
@@ -447,7 +458,7 @@ static void on_tick(struct sim_event *e)
 		return;
 	sim_at(&world.sim, e, TICK_US);
 	if (atomic_exchange(bell_word(b->bells, BELL_RESET), 0) != 0) {
-		if (careless.quorum_restores == 0)
+		if (careless.quorum_restores == 0 && !has_unaccepted_directory(b))
 			violation("NO-CRASH", "broker %d discards its partition table", b->id);
 		super_reset(&b->policy, now_ms(b));
 		apply_effects(b);
