@@ -184,6 +184,8 @@ def test_missing_segment_files_cost_no_tiered_record(tiered):
 def test_a_segment_that_is_missing_after_a_power_loss_is_copied_again(tiered, position):
     cluster = tiered(brokers=2, settings=SWEEPS)
     topic = TieredTopic(cluster, replicas=2).produce(150).wait_offloaded(cluster.brokers.values())
+    # A segment that local retention is about to remove may be missing without any damage.
+    wait_for("no tiered segment is on disk", lambda: topic.segments(topic.leader())[0] > topic.offset(LAST_TIERED), 60)
     topic.alter({"remote.log.copy.disable": "true", "local.retention.bytes": -2})
     topic.produce(160)
     broker = topic.leader()
@@ -195,6 +197,24 @@ def test_a_segment_that_is_missing_after_a_power_loss_is_copied_again(tiered, po
     topic.leader().stop()
     assert topic.leader() is broker and topic.offset(EARLIEST) == 0
     assert topic.read(0) == [(offset, value(offset)) for offset in range(topic.end)]
+
+
+def test_a_power_loss_during_local_retention_is_no_damage(tiered):
+    """Retention has moved the local start past the oldest segment, which is missing after the power loss."""
+    cluster = tiered(brokers=2, settings=SWEEPS)
+    topic = TieredTopic(cluster, replicas=2, configs={"local.retention.bytes": -2}).produce(150).wait_uploaded()
+    broker = topic.leader()
+    folder = f"{broker.log_dir}/{topic.name}-0"
+    broker.lose_power()
+    oldest, following = topic.segments(broker)[:2]
+    open(f"{folder}/{following:020}.tiered", "x").close()
+    os.unlink(f"{folder}/{oldest:020}.log")
+    broker.start()
+    cluster.wait_in_sync(topic.name)
+    topic.leader().stop()
+    assert topic.leader() is broker and topic.offset(EARLIEST) == 0
+    assert topic.read(0) == [(offset, value(offset)) for offset in range(topic.end)]
+    assert "damaged replica was set aside" not in broker.log()
 
 
 def test_a_broker_without_a_store_blocks_enabling_and_loses_nothing(tiered):
