@@ -398,8 +398,11 @@ def test_damage_to_an_earlier_point_is_a_problem_until_that_has_expired(tiered, 
 def test_a_deleted_topic_gets_a_last_point_and_comes_back_closed_and_unexpired(tiered):
     cluster = tiered(settings=FAST | {"backup.interval.ms": 3600_000})
     cluster.create_topic("t", configs={"retention.ms": 3600_000})
-    cluster.moldau("acls", "add", "--topic", "t", *ALICE_READS)
     wait_for("the first point", lambda: points(cluster))
+    # A new ACL starts a point. If that one had the records, retention could delete them while the topic exists.
+    before_acl = int(now())
+    cluster.moldau("acls", "add", "--topic", "t", *ALICE_READS)
+    wait_for("the ACL's point", lambda: any(point["time_ms"] > before_acl for point in points(cluster)))
     produce(cluster, "t", [b"a", b"b"], timestamp=int(now()) - 3600_000 + 1000)
     committed(cluster, "t", 1)
     cluster.moldau("topics", "delete", "t")
