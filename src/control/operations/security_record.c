@@ -295,6 +295,18 @@ static bool is_quorum_current(const struct cluster *cluster, const struct meta *
 	return has_record && stored_spec && strcmp(stored_spec, spec) == 0;
 }
 
+bool security_record_is_due(const struct cluster *cluster, const struct meta *meta)
+{
+	if (!cluster_is_in_state(cluster, "ACTIVE"))
+		return false;
+	json_t *record = read_quorum_record(cluster, meta), *settings = select_settings(cluster_get_spec(cluster));
+	bool is_due = !json_equal(security_get_settings(record), settings);
+
+	json_decref(record);
+	json_decref(settings);
+	return is_due;
+}
+
 void security_record_update(struct cluster *cluster, const struct meta *meta)
 {
 	note_change(cluster);

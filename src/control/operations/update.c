@@ -10,6 +10,7 @@
 #include "control/launcher/launcher.h"
 #include "control/monitor.h"
 #include "control/operations/revision.h"
+#include "control/operations/security_record.h"
 #include "control/operations/volumes.h"
 #include "control/store/record.h"
 #include "control/settings.h"
@@ -227,11 +228,31 @@ static enum step_result upgrade_nodes(struct operation *op)
 	return update_restart_nodes(op);
 }
 
+/* SECURE-3. Every update that can change a security setting has this step. */
+static enum step_result restart_and_record(struct operation *op)
+{
+	enum step_result result = update_restart_nodes(op);
+
+	if (result != STEP_DONE)
+		return result;
+	const struct meta *meta = step_need_metadata(op);
+
+	if (!meta)
+		return STEP_WAIT;
+	if (!security_record_is_due(op->cluster, meta))
+		return STEP_DONE;
+	step_set_detail(op, "waiting for the cluster's quorum to store the security settings");
+	return STEP_WAIT;
+}
+
 #define PREPARE \
 	{ \
 		"PREPARE_BROKERS", prepare_brokers, STEP_LONG_TIMEOUT_S \
 	}
-#define RESTART { "RESTART_NODES", update_restart_nodes, STEP_LONG_TIMEOUT_S }
+#define RESTART \
+	{ \
+		"RESTART_NODES", restart_and_record, STEP_LONG_TIMEOUT_S \
+	}
 #define APPLY { "APPLY_SETTINGS", update_apply_settings, STEP_TIMEOUT_S }
 
 static const struct step restart_steps[] = { RESTART, { 0 } };
