@@ -48,7 +48,8 @@ bool dev_probe_port_free(int host, int port, int *ret_port)
 	if (fd < 0)
 		return false;
 	setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-	bool ok = bind(fd, (struct sockaddr *)&address, sizeof address) == 0 && listen(fd, 1) == 0 &&
+	/* No listen(): a client that waits for the port would connect, and be reset. */
+	bool ok = bind(fd, (struct sockaddr *)&address, sizeof address) == 0 &&
 		  getsockname(fd, (struct sockaddr *)&address, &len) == 0;
 
 	*ret_port = ntohs(address.sin_port);

@@ -8,12 +8,11 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "control/listeners.h"
 #include "control/store/records.h"
 #include "control/settings.h"
-#include "os/net/net_os.h"
+#include "os/net/listen_os.h"
 
 #define QUORUM_HOST_BASE 200
 #define ATTEMPTS 40
@@ -21,21 +20,11 @@
 /* A Kafka or ZooKeeper that listens on all addresses of the machine takes its port in every block. */
 #define PORT_OFFSET_STEP 10000
 
-static int check_address(const char *address, char *why)
-{
-	int fd = net_os_listen(address, why, CONTROL_WHY_BYTES);
-
-	if (fd < 0)
-		return fd;
-	close(fd);
-	return OK;
-}
-
 static int check_port(const struct node *node, enum node_port port, char *why)
 {
 	char address[CLUSTER_ADDRESS_BYTES];
 
-	return check_address(node_listen_address(node, port, address), why);
+	return net_os_check_free(node_listen_address(node, port, address), why, CONTROL_WHY_BYTES);
 }
 
 bool local_is_port_free(struct launcher *l, int port)
@@ -44,7 +33,7 @@ bool local_is_port_free(struct launcher *l, int port)
 
 	(void)l;
 	snprintf(address, sizeof address, ":%d", port);
-	return check_address(address, why) == OK;
+	return net_os_check_free(address, why, sizeof why) == OK;
 }
 
 int local_check_ports(const struct node *node, char *why)

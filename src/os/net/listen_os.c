@@ -156,7 +156,7 @@ void net_os_stop_listening(int listen_fd)
 	shutdown(listen_fd, SHUT_RD);
 }
 
-int net_os_listen(const char *address, char *ret_why, size_t cap)
+static int open_socket(const char *address, bool listens, char *ret_why, size_t cap)
 {
 	struct sockaddr_storage a;
 	socklen_t len = 0;
@@ -169,7 +169,7 @@ int net_os_listen(const char *address, char *ret_why, size_t cap)
 	if (a.ss_family == AF_UNIX)
 		unlink(address + 5);
 	int fd = net_os_bind(&a, len);
-	if (fd >= 0 && listen(fd, 4096) == 0)
+	if (fd >= 0 && (!listens || listen(fd, 4096) == 0))
 		return fd;
 	int e = errno;
 	if (e == EADDRINUSE)
@@ -179,6 +179,21 @@ int net_os_listen(const char *address, char *ret_why, size_t cap)
 	if (fd >= 0)
 		close(fd);
 	return e == EADDRINUSE ? E_EXIST : e == EACCES ? E_PERM : E_IO;
+}
+
+int net_os_listen(const char *address, char *ret_why, size_t cap)
+{
+	return open_socket(address, true, ret_why, cap);
+}
+
+int net_os_check_free(const char *address, char *ret_why, size_t cap)
+{
+	int fd = open_socket(address, false, ret_why, cap);
+
+	if (fd < 0)
+		return fd;
+	close(fd);
+	return OK;
 }
 
 uint16_t net_os_port(int fd)

@@ -32,6 +32,11 @@ int net_os_resolve(const char *address, enum resolve_how how, struct sockaddr_st
 bool net_os_is_loopback(const char *address);
 /* A socket that is bound to the address and does not listen yet. -1: errno says why. */
 int net_os_bind(const struct sockaddr_storage *address, socklen_t len);
+/*
+ * OK if "host:port" is free, or the error of net_os_listen(). It does not listen: a client that waits for the port
+ * would connect, and be reset.
+ */
+int net_os_check_free(const char *address, char *ret_why, size_t cap) MUST_CHECK;
 /* Makes connect() give up soon, for a socket whose host has another address to try. */
 void net_os_hurry_connect(int fd, bool hurry);
 /* A descriptor that is given up when there are no others. */

@@ -16,6 +16,11 @@ SLOW_SYNCS = """
 #include <unistd.h>
 int fdatasync(int fd) { usleep(100000); return syscall(SYS_fdatasync, fd); }
 """
+SLOW_LISTENS = """
+#include <sys/syscall.h>
+#include <unistd.h>
+int listen(int fd, int backlog) { int result = syscall(SYS_listen, fd, backlog); usleep(100000); return result; }
+"""
 
 
 def cluster_with_slow_quorum(monkeypatch, tmp_path, brokers):
@@ -47,6 +52,18 @@ def test_the_first_metadata_response_names_the_broker(monkeypatch, tmp_path):
 
 @pytest.mark.parametrize("_attempt", range(3))
 def test_a_topic_can_be_created_by_the_first_request(_attempt):
+    create_topic_with_first_request()
+
+
+def test_the_check_for_a_free_port_accepts_no_connection(monkeypatch, tmp_path):
+    library = preload(tmp_path, SLOW_LISTENS, "moldau")
+    if not library:
+        pytest.skip("no library can be preloaded")
+    monkeypatch.setenv("LD_PRELOAD", library)
+    create_topic_with_first_request()
+
+
+def create_topic_with_first_request():
     cluster, topics = Cluster(workers=1), None
     with ThreadPoolExecutor() as pool:
         start = pool.submit(cluster.start)
