@@ -156,6 +156,7 @@ struct layer_writer {			/* kept by configuration_layer.c */
 
 struct security_writer {		/* kept by operations/security_record.c */
 	bool is_compared;		/* with the quorum's record, by this process */
+	bool is_in_quorum;		/* the store's record was there when this process last looked */
 	uint64_t retry_ms;
 	uint64_t revision;		/* of the store, which must be durable first */
 };

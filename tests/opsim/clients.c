@@ -13,6 +13,7 @@
 #include "control/security/credentials.h"
 #include "control/port_probe.h"
 #include "meta/backups.h"
+#include "meta/managed_spec.h"
 #include "wire/kafka_api.h"
 #include "wire/kafka_gen.h"
 #include "meta/level.h"
@@ -157,6 +158,8 @@ static bool can_apply(const struct q_op *op)
 		return (op->kind == Q_CREATE) == !meta_backup_find(w.truth, name);
 	if (str_is(name, META_LEVEL_PATH))
 		return (op->kind == Q_CREATE) == !w.truth->level.present;
+	if (str_is(name, META_SPEC_PATH) && w.now_ms < w.record_refused_until_ms)
+		return false;
 	must(str_skip_prefix(&name, "/config/brokers/"));
 	const struct meta_conf *conf = meta_conf(w.truth, "brokers", name);
 

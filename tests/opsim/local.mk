@@ -13,7 +13,8 @@ tests_opsim_run_SOURCES += src/control/kubernetes/eviction.c src/control/kuberne
 	src/control/kubernetes/revisions.c src/control/kubernetes/machines/store_pods.c \
 	src/control/operations/heal.c src/control/operations/machines/separation.c \
 	src/control/operations/machines/lost_machine.c src/control/operations/plan.c src/control/operations/trial.c \
-	src/control/operations/revision.c src/control/operations/security_record.c
+	src/control/operations/revision.c src/control/operations/security_record.c \
+	src/control/operations/update.c src/control/operations/rollback.c
 tests_opsim_run_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS) -DMUTANTS
 # Its own store, clock and clients come first, and so take the place of those in the libraries.
 tests_opsim_run_LDFLAGS = $(AM_LDFLAGS) -Wl,--allow-multiple-definition

@@ -23,14 +23,41 @@ void security_check_start(const struct machine *m)
 		violate("STAYS-CLOSED", "%s starts with the listeners %s", m->name, listeners);
 }
 
+/* The brokers' restarts may then end before the quorum has the settings. */
+static void delay_record(void)
+{
+	w.record_refused_until_ms = w.now_ms + random_between(0, 3 * MINUTE);
+}
+
+static bool update_security(bool is_open)
+{
+	json_t *change = json_pack("{s:O, s:{s:{s:{s:b}}, s:{s:b}}}",
+				   "currentVersion", cluster_json_current_version(w.cluster),
+				   "clientAuthentication", "sasl", "iam", "enabled", true,
+				   "unauthenticated", "enabled", is_open);
+
+	return operator_call("PATCH", "/security", change, NULL) == 200;
+}
+
 /* False: the change was refused or rolled back, as for a cluster that has lost a partition. */
 static bool secure_cluster(void (*settle)(void))
 {
-	json_t *change = json_pack("{s:O, s:{s:{s:{s:b}}}}", "currentVersion", cluster_json_current_version(w.cluster),
-				   "clientAuthentication", "sasl", "iam", "enabled", true);
-
-	if (operator_call("PATCH", "/security", change, NULL) != 200)
+	if (random_percent(30))
+		delay_record();
+	if (!update_security(false))
 		return false;
+	settle();
+	return has_iam_only() && !update_find_stale_node(w.cluster);
+}
+
+/* False: the cancellation came too late. */
+static bool open_cluster_and_cancel(void (*settle)(void))
+{
+	if (!update_security(true))
+		return false;
+	world_run_until(w.now_ms + random_between(0, 2 * SECOND));
+	delay_record();
+	operator_call("PUT", "/cancel", json_object(), NULL);
 	settle();
 	return has_iam_only() && !update_find_stale_node(w.cluster);
 }
@@ -53,6 +80,9 @@ void security_run(void (*settle)(void))
 {
 	if (!model_store_back_up() || !secure_cluster(settle))
 		return;
+	if (random_percent(30) && !open_cluster_and_cancel(settle))
+		return;
+	w.record_refused_until_ms = 0;
 	is_secured = true;
 	count(C_SECURED);
 	note("operator: restores the state from before the cluster was secured");

@@ -191,6 +191,7 @@ struct world {
 	bool store_is_lost;		/* until the operator restores the backup */
 	uint32_t fault_mask, lag_max_ms, catch_up_percent;
 	uint64_t launcher_outage_until_ms, store_full_until_ms, throttled_until_ms, control_down_until_ms;
+	uint64_t record_refused_until_ms;	/* writes of the security record to the quorum fail */
 	uint64_t disturbed_ms;		/* the last event that the control plane may not know yet */
 	uint64_t trial_timeout_ms, lost_machine_ms;	/* the control plane's settings */
 	uint64_t calm_ms;		/* when the faults ended */

@@ -6,7 +6,9 @@
  */
 #include <string.h>
 
+#include "base/mutant.h"
 #include "control/configuration_layer.h"
+#include "control/operations/security_record.h"
 #include "control/operations/trial.h"
 #include "control/operations/update.h"
 #include "control/store/records.h"
@@ -148,7 +150,9 @@ enum step_result update_undo(struct operation *op)
 
 	if (result != STEP_DONE)
 		return result;
-	if (configuration_layer_is_due(op->cluster)) {
+	bool awaits_record = security_record_is_due(op->cluster) && !mutant(ROLLS_BACK_BEFORE_RECORD);	/* SECURE-3 */
+
+	if (awaits_record || configuration_layer_is_due(op->cluster)) {
 		step_set_detail(op, "rolling back: waiting for the cluster's quorum to accept the old settings");
 		return STEP_WAIT;
 	}

@@ -285,37 +285,44 @@ static char *format_settled_spec(struct cluster *cluster)
 	return json_dumps(before ? before : cluster_get_spec(cluster), JSON_COMPACT | JSON_SORT_KEYS);
 }
 
-static bool is_quorum_current(const struct cluster *cluster, const struct meta *meta, const char *spec)
+static bool has_own_record(const struct cluster *cluster, const struct meta *meta)
 {
-	const char *stored_spec = meta_conf_get(meta, "brokers", STR(META_SPEC_RESOURCE), META_SPEC_KEY);
 	json_t *record = read_quorum_record(cluster, meta);
 	bool has_record = json_equal(record, cluster_get_security(cluster));
 
 	json_decref(record);
-	return has_record && stored_spec && strcmp(stored_spec, spec) == 0;
+	return has_record;
 }
 
-bool security_record_is_due(const struct cluster *cluster, const struct meta *meta)
+static bool has_spec(const struct meta *meta, const char *spec)
+{
+	const char *stored_spec = meta_conf_get(meta, "brokers", STR(META_SPEC_RESOURCE), META_SPEC_KEY);
+
+	return stored_spec && strcmp(stored_spec, spec) == 0;
+}
+
+/* Equal settings in the quorum are not enough: after a quick rollback, the write of the undone ones may be under way. */
+bool security_record_is_due(const struct cluster *cluster)
 {
 	if (!cluster_is_in_state(cluster, "ACTIVE"))
 		return false;
-	json_t *record = read_quorum_record(cluster, meta), *settings = select_settings(cluster_get_spec(cluster));
-	bool is_due = !json_equal(security_get_settings(record), settings);
+	json_t *settings = select_settings(cluster_get_spec(cluster));
+	bool is_noted = json_equal(settings, security_get_settings(cluster_get_security(cluster)));
 
-	json_decref(record);
 	json_decref(settings);
-	return is_due;
+	return !is_noted || !cluster->security.is_in_quorum;
 }
 
 void security_record_update(struct cluster *cluster, const struct meta *meta)
 {
 	note_change(cluster);
+	cluster->security.is_in_quorum = has_own_record(cluster, meta);
 	if (control_now_ms() < cluster->security.retry_ms ||
 	    !store_is_durable(cluster->control->store, cluster->security.revision))
 		return;
 	char *spec = format_settled_spec(cluster);
 
-	if (!is_quorum_current(cluster, meta, spec)) {
+	if (!cluster->security.is_in_quorum || !has_spec(meta, spec)) {
 		cluster->security.retry_ms = control_now_ms() + RETRY_MS;
 		write_quorum_record(cluster, meta, spec);
 	}

@@ -12,7 +12,8 @@
  *           quorum therefore means that the store is older, and the quorum's settings replace those of the spec.
  * SECURE-2  No broker of an active cluster is started before this process has made that comparison. A broker cannot
  *           serve without its quorum, so the wait costs no availability.
- * SECURE-3  An update completes only when the quorum has its settings. The store may be lost at any time after that.
+ * SECURE-3  An update is complete, or rolled back, only when the quorum has the resulting settings. The store may be
+ *           lost at any time after that.
  */
 #ifndef CONTROL_OPERATIONS_SECURITY_RECORD_H
 #define CONTROL_OPERATIONS_SECURITY_RECORD_H
@@ -26,7 +27,7 @@ bool security_record_adopt(struct cluster *cluster, const struct meta *meta, jso
 void security_record_update(struct cluster *cluster, const struct meta *meta);
 /* SECURE-2 */
 bool security_record_allows_brokers(const struct cluster *cluster);
-/* SECURE-3: true while the quorum's copy lacks the settings of an active cluster's spec. */
-bool security_record_is_due(const struct cluster *cluster, const struct meta *meta);
+/* SECURE-3: true until the settings of an active cluster's spec have been seen in the quorum. */
+bool security_record_is_due(const struct cluster *cluster);
 
 #endif

@@ -4,6 +4,7 @@
 #include <limits.h>
 #include <string.h>
 
+#include "base/mutant.h"
 #include "control/configuration.h"
 #include "control/configuration_layer.h"
 #include "control/feature_level.h"
@@ -235,11 +236,7 @@ static enum step_result restart_and_record(struct operation *op)
 
 	if (result != STEP_DONE)
 		return result;
-	const struct meta *meta = step_need_metadata(op);
-
-	if (!meta)
-		return STEP_WAIT;
-	if (!security_record_is_due(op->cluster, meta))
+	if (!security_record_is_due(op->cluster) || mutant(COMPLETES_BEFORE_RECORD))
 		return STEP_DONE;
 	step_set_detail(op, "waiting for the cluster's quorum to store the security settings");
 	return STEP_WAIT;
