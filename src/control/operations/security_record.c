@@ -301,7 +301,7 @@ static bool has_spec(const struct meta *meta, const char *spec)
 	return stored_spec && strcmp(stored_spec, spec) == 0;
 }
 
-/* Equal settings in the quorum are not enough: after a quick rollback, the write of the undone ones may be under way. */
+/* Equal settings in the quorum are not enough: after a quick rollback, a write of the undone ones may be under way. */
 bool security_record_is_due(const struct cluster *cluster)
 {
 	if (!cluster_is_in_state(cluster, "ACTIVE"))
