@@ -111,8 +111,12 @@ def stop_supervisor(pair):
     pair.broker.send_signal(signal.SIGSTOP)
     os.waitpid(pid, os.WUNTRACED)
     with open(f"/proc/{pid}/task/{pid}/children") as f:
-        for p in {int(x) for x in f.read().split()} - set(pair.pids()):
-            os.kill(p, signal.SIGKILL)
+        without_role = {int(x) for x in f.read().split()} - set(pair.pids())
+    # One of them may have been given a role already, and begin to serve at any time. Nobody would notice its death.
+    for p in without_role:
+        os.kill(p, signal.SIGSTOP)
+    for p in without_role:
+        os.kill(p, signal.SIGCONT if p in pair.pids() else signal.SIGKILL)
 
 
 def test_clients_do_not_wait_for_a_worker_that_dies_again_and_again(pair):
